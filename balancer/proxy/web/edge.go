@@ -87,6 +87,12 @@ func (c *client) enters(s *Site) bool {
 	return leave != nil
 }
 
+func leaveSites(visits []countedSite) {
+	for _, v := range visits {
+		v.leave()
+	}
+}
+
 // judge tells how a worker has done, once the exchange is over.
 func (x *exchange) judge() {
 	if x.site.Judge != nil && x.up != nil && x.up.t.Kind == balancer.KindWorker && x.record.status != clientGone {

@@ -1,0 +1,32 @@
+package web
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+)
+
+// A WebSocket counts against the limits of its site while it is open, and no longer.
+func TestClosedWebSocketFreesItsPlace(t *testing.T) {
+	freed := make(chan struct{})
+	enter := func(netip.Addr) func() { return func() { close(freed) } }
+	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}})
+	s.worker("w", echoes)
+	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	speaks(t, c)
+	select {
+	case <-freed:
+		t.Error("the open WebSocket does not count")
+	default:
+	}
+	c.Close()
+	select {
+	case <-freed:
+	case <-time.After(limit):
+		t.Error("the closed WebSocket still counts")
+	}
+}
