@@ -23,6 +23,7 @@ type decodedHead struct {
 	host      string
 	length    int64 // -1 = there is no Content-Length
 	grpc      bool
+	duplex    bool   // the client may wait for an answer before it ends its body
 	timeout   string // of a gRPC call
 	size      int    // as SETTINGS_MAX_HEADER_LIST_SIZE counts it
 	regular   bool   // a field without a colon has appeared
@@ -119,6 +120,9 @@ func (h *decodedHead) add(name, value string) (ok bool) {
 		return ok
 	case "content-type":
 		h.grpc = isGRPC(value)
+		h.duplex = h.duplex || h.grpc || strings.HasPrefix(value, "application/connect+")
+	case "expect":
+		h.duplex = true
 	case "grpc-timeout":
 		h.timeout = value
 	case "sec-websocket-key":
@@ -226,9 +230,14 @@ func (s *Stream) receiveRequest(h *decodedHead, last bool) {
 	if len(h.cookies) > 0 {
 		b = appendLine(b, "cookie", h.cookies)
 	}
-	s.in.left, s.in.chunked = h.length, h.length < 0 && !last && s.kind != kindHandshake
-	text.Write(h.appendRest(b, s.in.chunked))
-	s.in.phase = phaseBody
+	b, s.in.phase, s.in.left = append(b, h.lines...), phaseBody, h.length
+	if unknown := h.length < 0 && s.kind != kindHandshake; unknown && !h.duplex {
+		s.state, s.in.needsLength = streamMeasuring, p.method == "POST" || p.method == "PUT" || p.method == "PATCH"
+	} else {
+		s.in.chunked = unknown && !last
+		b = appendFraming(b, s.in.chunked, h.length)
+	}
+	text.Write(b)
 	s.receive(nil, last)
 }
 
@@ -249,17 +258,17 @@ func (s *Stream) receiveAnswer(h *decodedHead, last bool) {
 	if s.kind == kindHead || status == "304" { // the length describes a body that is not sent
 		s.in.left = -1
 	}
-	text.Write(h.appendRest(append(append(append(text.AvailableBuffer(), "HTTP/1.1 "...), status...), " \r\n"...), s.in.chunked))
+	b := append(append(append(text.AvailableBuffer(), "HTTP/1.1 "...), status...), " \r\n"...)
+	text.Write(appendFraming(append(b, h.lines...), s.in.chunked, h.length))
 	s.receive(nil, last)
 }
 
-// appendRest appends the fields, the framing of the body and the empty line.
-func (h *decodedHead) appendRest(b []byte, chunked bool) []byte {
-	b = append(b, h.lines...)
+// appendFraming appends the field that says where the body ends, and the empty line.
+func appendFraming(b []byte, chunked bool, length int64) []byte {
 	if chunked {
 		b = appendLine(b, "transfer-encoding", "chunked")
-	} else if h.length >= 0 {
-		b = append(strconv.AppendInt(append(b, "content-length: "...), h.length, 10), "\r\n"...)
+	} else if length >= 0 {
+		b = append(strconv.AppendInt(append(b, "content-length: "...), length, 10), "\r\n"...)
 	}
 	return append(b, "\r\n"...)
 }

@@ -38,7 +38,8 @@ const (
 	headTimeout  = 10 * time.Second // for the greeting, and for a header block
 	stallGrace   = 10 * time.Second // after it, answers that wait for windows cost points
 	stallTimeout = 60 * time.Second
-	pingTimeout  = 2 * time.Second // between the two GOAWAY frames
+	pingTimeout  = 2 * time.Second        // between the two GOAWAY frames
+	rapidReset   = 500 * time.Millisecond // a later reset is a timeout; MaxStreams bounds their rate
 	resetDelay   = 200 * time.Millisecond
 )
 
@@ -179,6 +180,8 @@ func (c *Conn) checkProgress(now time.Duration, stalled int) {
 // checkTime applies a stream's time limits, and reports whether its answer waits for a window.
 func (s *Stream) checkTime(now time.Duration) (stalled bool) {
 	switch waited := now - s.out.moved; {
+	case s.state == streamMeasuring:
+		s.measureBody()
 	case s.out.phase == phaseEnded && s.kind == kindTunnel && waited < stallGrace: // a reset would make its close unclean
 	case s.out.phase == phaseEnded && waited >= resetDelay: // the rest of the request is not needed
 		s.reset(codeNoError)

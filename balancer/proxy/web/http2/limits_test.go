@@ -51,7 +51,7 @@ func TestAnswersThatAreNeverTakenEndTheConnection(t *testing.T) {
 }
 
 func TestBusyClientsAreNoFlood(t *testing.T) {
-	p := newClient(t).begin(1, post).write(chunked)
+	p := newClient(t).begin(1, post+"|content-length=9").write(chunked)
 	for range 5000 { // as gRPC for Go measures the bandwidth
 		p.write("1\r\nx\r\n").raw(frameWindowUpdate, 0, 0, number(1)).raw(framePing, 0, 0, "12345678")
 	}
@@ -64,6 +64,23 @@ func TestBusyClientsAreNoFlood(t *testing.T) {
 		p.wait(5 * time.Second)
 	}
 	if err := p.conn.Err(); err != nil {
+		t.Error(err)
+	}
+}
+
+// While one service hangs, its client cancels each call at the deadline. The other calls of that connection go on.
+func TestTimeoutsAreNoFlood(t *testing.T) {
+	p := newClient(t)
+	for first := uint32(1); first < 8000; first += 400 {
+		for id := first; id < first+400; id += 2 {
+			p.whole(id, call)
+		}
+		p.wait(500 * time.Millisecond)
+		for id := first; id < first+400; id += 2 {
+			p.raw(frameReset, 0, id, number(codeCancel))
+		}
+	}
+	if err := p.deliver().conn.Err(); err != nil {
 		t.Error(err)
 	}
 }

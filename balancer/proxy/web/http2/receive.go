@@ -181,8 +181,11 @@ func (c *Conn) onContinuation(f frame) {
 }
 
 func (c *Conn) onReset(f frame) {
-	c.charge(costReset)
-	if s := c.streams[f.stream]; s != nil {
+	s := c.streams[f.stream]
+	if s == nil || c.loop.Now()-s.opened < rapidReset {
+		c.charge(costReset)
+	}
+	if s != nil {
 		s.refused = binary.BigEndian.Uint32(f.payload) == codeRefused
 		s.terminate()
 	}

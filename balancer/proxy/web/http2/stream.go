@@ -18,10 +18,11 @@ var errReset = errors.New("the stream was reset")
 type streamState uint8
 
 const (
-	streamNew      streamState = iota // it has no handler yet
-	streamAttached                    // its handler reads and writes
-	streamFailed                      // it was reset, and the handler does not know it yet
-	streamDetached                    // the handler is done; the end of the answer may still wait for a window
+	streamNew       streamState = iota // it has no handler yet
+	streamMeasuring                    // its head waits for the length of its body
+	streamAttached                     // its handler reads and writes
+	streamFailed                       // it was reset, and the handler does not know it yet
+	streamDetached                     // the handler is done; the end of the answer may still wait for a window
 )
 
 // phase is how far one direction of a stream has come.
@@ -56,6 +57,7 @@ type Stream struct {
 
 	inReady, inBlocked bool // the stream is in that list of its connection
 
+	opened   time.Duration
 	deadline time.Duration // of a gRPC call; 0 = none
 	accept   string        // the answer that a WebSocket's key demands
 
@@ -65,19 +67,21 @@ type Stream struct {
 
 // inbound is what a stream has received.
 type inbound struct {
-	phase    phase
-	chunked  bool          // Read frames the body in chunks, and has not returned the last chunk yet
-	text     *bytes.Buffer // comes before body
-	body     *bytes.Buffer
-	trailers []byte
-	left     int64 // bytes that Content-Length still promises; -1 = unknown
-	window   int   // bytes that the peer may still send
-	size     int   // of the whole window
-	updated  time.Duration
+	phase       phase
+	chunked     bool          // Read frames the body in chunks, and has not returned the last chunk yet
+	needsLength bool          // the method expects a body, so an empty one has a Content-Length too (RFC 9110, 8.6)
+	text        *bytes.Buffer // comes before body
+	body        *bytes.Buffer
+	trailers    []byte
+	left        int64 // bytes that Content-Length still promises; -1 = unknown
+	window      int   // bytes that the peer may still send
+	size        int   // of the whole window
+	updated     time.Duration
 }
 
 func (c *Conn) newStream(id uint32) *Stream {
 	s, now := &Stream{conn: c, id: id}, c.loop.Now()
+	s.opened = now
 	s.in = inbound{left: -1, window: defaultWindow, size: defaultWindow, updated: now}
 	s.out = outbound{left: -1, window: c.out.initialWindow, moved: now}
 	c.streams[id] = s
@@ -99,7 +103,11 @@ func (s *Stream) receive(data []byte, last bool) {
 		s.in.phase = phaseEnded
 		s.removeIfEnded()
 	}
-	s.notify()
+	if s.state == streamMeasuring {
+		s.measureBody()
+	} else {
+		s.notify()
+	}
 }
 
 func (s *Stream) notify() {

@@ -51,7 +51,7 @@ func TestSendWindow(t *testing.T) {
 
 func TestReceiveWindow(t *testing.T) {
 	part := strings.Repeat("x", maxFrameSize)
-	p := newClient(t).begin(1, post).begin(3, post)
+	p := newClient(t).begin(1, call).begin(3, call)
 	for range 32 {
 		p.raw(frameData, 0, 3, part).frames()
 	}
@@ -66,7 +66,7 @@ func TestReceiveWindow(t *testing.T) {
 }
 
 func TestUnfinishedMessages(t *testing.T) {
-	p := newClient(t).begin(1, post).write("HTTP/1.1 413 \r\nContent-Length: 0\r\n\r\n").expect(":status=413|content-length=0 END")
+	p := newClient(t).begin(1, post+"|content-length=9").write("HTTP/1.1 413 \r\nContent-Length: 0\r\n\r\n").expect(":status=413|content-length=0 END")
 	p.wait(time.Second).expect("RST 1 NO_ERROR")
 	p.whole(3, get).write(chunked).last().stream.Close(true)
 	p.expect(":status=200; RST 3 INTERNAL_ERROR")
@@ -122,5 +122,25 @@ func TestClientRole(t *testing.T) {
 		if h := p.handlers[i]; h.stream.Refused() != want || (h.gone == 1) != want {
 			t.Errorf("stream %d: refused %v, gone %d", h.stream.id, h.stream.Refused(), h.gone)
 		}
+	}
+}
+
+// Django and other WSGI apps take a chunked body for an empty one, and some servers refuse a POST without a length.
+func TestSmallBodiesGetALength(t *testing.T) {
+	const head, inChunks = "POST / HTTP/1.1\nhost: a\n", "transfer-encoding: chunked\n\n"
+	newClient(t).whole(1, post).expectText(head + "content-length: 0\n\n")
+	newClient(t).begin(1, get).deliver().raw(frameData, flagEndStream, 1, "").expectText("GET / HTTP/1.1\nhost: a\n\n")
+	newClient(t).begin(1, post).deliver().raw(frameData, 0, 1, "hi").deliver().raw(frameData, flagEndStream, 1, "ho").
+		expectText(head + "content-length: 4\n\nhiho")
+	newClient(t).begin(1, post).raw(frameData, 0, 1, "hi").wait(time.Second).expectText(head + inChunks + "2\nhi\n")
+	for _, field := range []string{"expect=100-continue", "content-type=application/grpc", "content-type=application/connect+proto"} {
+		newClient(t).begin(1, post+"|"+field).expectText(head + strings.Replace(field, "=", ": ", 1) + "\n" + inChunks)
+	}
+	p := newClient(t).begin(1, post)
+	for range 3 {
+		p.raw(frameData, 0, 1, strings.Repeat("x", maxFrameSize))
+	}
+	if got := p.frames(); !strings.HasPrefix(got, "WINDOW") {
+		t.Errorf("a large body waits for its end: %q", got)
 	}
 }
