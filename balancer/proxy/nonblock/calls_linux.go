@@ -18,9 +18,17 @@ func Read(fd int, b []byte) (int, error) {
 }
 
 // Peek reads into b, which is not empty, and leaves all in the socket.
-func Peek(fd int, b []byte) (int, error) {
+func Peek(fd int, b []byte) (int, error) { return transfer(unix.SYS_RECVFROM, fd, b, unix.MSG_PEEK) }
+
+// Recv is Read for a socket. It is cheaper, because it bypasses the kernel's file layer.
+func Recv(fd int, b []byte) (int, error) { return transfer(unix.SYS_RECVFROM, fd, b, 0) }
+
+// Send is Write for a socket, and cheaper for the same reason.
+func Send(fd int, b []byte) (int, error) { return transfer(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL) }
+
+func transfer(call uintptr, fd int, b []byte, flags uintptr) (int, error) {
 	return again(func() (uintptr, unix.Errno) {
-		n, _, err := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_PEEK, 0, 0)
+		n, _, err := unix.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), flags, 0, 0)
 		return n, err
 	})
 }
@@ -44,10 +52,7 @@ func Write(fd int, b []byte) (int, error) {
 
 // WriteMore is Write for bytes behind which more follows, or the end: the kernel waits for that, and sends both in one packet. The descriptor is a socket.
 func WriteMore(fd int, b []byte) (int, error) {
-	return again(func() (uintptr, unix.Errno) {
-		n, _, err := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_MORE, 0, 0)
-		return n, err
-	})
+	return transfer(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL|unix.MSG_MORE)
 }
 
 // EpollWait returns how many events there are, after so many milliseconds at the latest, or when a signal comes: with that the scheduler asks for the place of a thread
@@ -133,6 +138,9 @@ func Dial(to netip.AddrPort) (fd int, ours netip.AddrPort, ok bool) {
 	if err != nil {
 		return -1, ours, false
 	}
+	// The loopback has no congestion. A server's default, such as BBR, would only spend CPU time on pacing.
+	reno := [...]byte{'r', 'e', 'n', 'o'} // every kernel has it; after an error the default stays
+	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, uintptr(unsafe.Pointer(&reno)), uintptr(len(reno)), 0)
 	if err = connect(fd, to); err == nil || errors.Is(err, unix.EINPROGRESS) {
 		if _, err = nameOf(fd, unix.SYS_GETPEERNAME); err == nil { // it is connected
 			return fd, Local(fd), true

@@ -47,7 +47,7 @@ func (s *side) read(buf, plain []byte) ([]byte, error) {
 			return b, err
 		}
 	}
-	n, err := nonblock.Read(s.FD, buf)
+	n, err := nonblock.Recv(s.FD, buf)
 	switch {
 	case err != nil:
 		return nil, err
@@ -70,7 +70,7 @@ func (s *side) write(b []byte) (int, error) {
 	if s.more {
 		return nonblock.WriteMore(s.FD, b)
 	}
-	return nonblock.Write(s.FD, b)
+	return nonblock.Send(s.FD, b)
 }
 
 // hurry has the kernel send at once what is written now. Without that it lets a second write wait for word that the first has arrived; most connections have no second.
