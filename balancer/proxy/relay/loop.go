@@ -104,8 +104,7 @@ func newLoop(e *Engine) (*Loop, error) {
 		p.close()
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	l := &Loop{e: e, poll: p, bell: bell, start: time.Now()}
-	l.mem.plain, l.mem.wire, l.mem.out = make([]byte, bufferSize), make([]byte, bufferSize), make([]byte, bufferSize+sealRoom)
+	l := &Loop{e: e, poll: p, bell: bell, start: time.Now(), mem: newMemory()}
 	l.Tick(l.farewell)
 	return l, nil
 }
@@ -299,30 +298,6 @@ func (l *Loop) write(f *flow, dst *side, b []byte, from *[]byte) error {
 		return nil
 	}
 	return nil
-}
-
-// memory is a loop's buffers.
-type memory struct {
-	plain []byte // what is relayed
-	wire  []byte // what a side with a layer has sent
-	out   []byte // what is to be sent to one
-	spare [][]byte
-}
-
-func (m *memory) take() []byte {
-	n := len(m.spare)
-	if n == 0 {
-		return make([]byte, bufferSize)
-	}
-	b := m.spare[n-1]
-	m.spare = m.spare[:n-1]
-	return b
-}
-
-func (m *memory) keep(b []byte) {
-	if len(m.spare) < buffersKept {
-		m.spare = append(m.spare, b)
-	}
 }
 
 // timeout is how long the loop may sleep, in milliseconds; -1 = until something happens.

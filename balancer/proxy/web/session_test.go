@@ -113,7 +113,9 @@ func TestStreamsKeepTheirBytes(t *testing.T) {
 	for i := range 30 {
 		all.Go(func() {
 			body := strings.Repeat(strconv.Itoa(i), 1+i*i*500)
-			if got := roundTrip(conn, streamRequest("POST", "shop.test", strings.NewReader(body), nil)); got != "200 POST / shop.test for 127.0.0.1: "+body {
+			r := streamRequest("POST", "shop.test", strings.NewReader(body), nil)
+			r.ContentLength = int64(len(body) * (i % 2)) // bodies with a length are not copied
+			if got := roundTrip(conn, r); got != "200 POST / shop.test for 127.0.0.1: "+body {
 				t.Errorf("stream %d: %d bytes: %.80q", i, len(got), got)
 			}
 		})

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,41 +38,13 @@ type Shared struct {
 	Now   func() time.Duration
 	Stats *Stats
 
-	buffers sync.Pool
+	buffers bufferPools
 	head    decodedHead
 	block   bytes.Buffer // the header block that is being encoded
 	fields  []hpack.HeaderField
 	scratch []byte
 	grown   int // bytes by which receive windows have grown
 	held    int // bytes that wait for send windows
-}
-
-// buffer returns *b, which it takes from the pool if necessary. Idle connections and streams hold no buffers.
-func (l *Shared) buffer(b **bytes.Buffer) *bytes.Buffer {
-	if *b == nil {
-		if *b, _ = l.buffers.Get().(*bytes.Buffer); *b == nil {
-			*b = new(bytes.Buffer)
-		}
-	}
-	return *b
-}
-
-func (l *Shared) release(b **bytes.Buffer) {
-	if *b != nil && (*b).Cap() <= 4*maxWrite {
-		(*b).Reset()
-		l.buffers.Put(*b)
-	}
-	*b = nil
-}
-
-// take moves up to n bytes from a buffer to b.
-func (l *Shared) take(b []byte, from **bytes.Buffer, n int) []byte {
-	if *from != nil {
-		if b = append(b, (*from).Next(n)...); (*from).Len() == 0 {
-			l.release(from)
-		}
-	}
-	return b
 }
 
 type connState uint8
@@ -116,8 +87,8 @@ type sender struct {
 
 const (
 	tableSize = 4096
-	maxWrite  = 66 << 10 // with its TLS records this fits into the relay's buffer
-	flushSize = 48 << 10 // larger batches gain nothing by waiting
+	maxWrite  = relay.LargeSize + 2<<10 // with its TLS records this fits into the relay's buffer
+	flushSize = 48 << 10                // larger batches gain nothing by waiting
 )
 
 func newConn(loop *Shared, wire Transport) *Conn {
@@ -201,7 +172,7 @@ func (c *Conn) send(f frame) {
 	if c.out.buf != nil && c.out.buf.Len()+len(f.payload) > maxWrite {
 		c.flush()
 	}
-	header, buf := f.header(), c.loop.buffer(&c.out.buf)
+	header, buf := f.header(), c.loop.largeBuffer(&c.out.buf)
 	buf.Write(header[:])
 	buf.Write(f.payload)
 	c.schedule()

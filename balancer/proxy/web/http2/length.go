@@ -11,10 +11,7 @@ const (
 
 // measureBody gives the request to the engine once its framing is known.
 func (s *Stream) measureBody() {
-	in, length := &s.in, int64(0)
-	if in.body != nil {
-		length = int64(in.body.Len())
-	}
+	in, length := &s.in, int64(s.Unread())
 	if in.phase != phaseEnded && length <= maxMeasured && s.conn.loop.Now()-s.opened < measureTime {
 		return
 	}

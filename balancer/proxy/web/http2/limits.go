@@ -96,10 +96,7 @@ func (c *Conn) holdsTooMuch() bool {
 
 // updateWindow returns the bytes that the handler has read to the peer. The window grows while the handler keeps up.
 func (s *Stream) updateWindow() {
-	in, now, unread := &s.in, s.conn.loop.Now(), 0
-	if in.body != nil {
-		unread = in.body.Len()
-	}
+	in, now, unread := &s.in, s.conn.loop.Now(), s.Unread()
 	if in.phase != phaseBody || in.size-in.window-unread < in.size/4 || in.left >= 0 && 2*in.left < int64(in.window) {
 		return
 	}

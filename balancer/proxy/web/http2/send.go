@@ -238,6 +238,9 @@ func (s *Stream) ended() {
 	s.removeIfEnded()
 }
 
+// SendWindow is how many bytes of the body the peer takes now.
+func (s *Stream) SendWindow() int { return int(min(s.out.window, s.conn.out.window)) }
+
 // Full reports whether the handler should stop writing. If so, its Ready is called when it can go on.
 func (s *Stream) Full() bool {
 	full := s.out.phase != phaseEnded && (s.out.held != nil || s.conn.wire.Full() || s.conn.holdsTooMuch())

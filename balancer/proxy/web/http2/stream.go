@@ -96,7 +96,11 @@ func (s *Stream) receive(data []byte, last bool) {
 			return
 		}
 	}
-	if len(data) > 0 && s.state != streamDetached {
+	switch {
+	case len(data) == 0 || s.state == streamDetached:
+	case s.in.size >= firstGrowth:
+		s.conn.loop.largeBuffer(&s.in.body).Write(data)
+	default:
 		s.conn.loop.buffer(&s.in.body).Write(data)
 	}
 	if last {
@@ -142,7 +146,8 @@ func (s *Stream) dispatch() {
 // chunkOverhead is more than the size line and the line end of a chunk.
 const chunkOverhead = 16
 
-// Read copies the next bytes of the message to buf. It returns syscall.EAGAIN while there are none.
+// Read returns the next bytes of the message, no more than buf holds, or syscall.EAGAIN. They are valid until the next
+// Read of any stream of the loop.
 func (s *Stream) Read(buf []byte) ([]byte, error) {
 	if s.Failed() {
 		return nil, errReset
@@ -150,10 +155,13 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 	loop, in, b := s.conn.loop, &s.in, buf[:0:len(buf)]
 	b = loop.take(b, &in.text, len(buf))
 	if room := len(buf) - len(b) - chunkOverhead; in.body != nil && room > 0 && s.kind != kindHandshake {
-		if in.chunked {
+		switch {
+		case in.chunked:
 			b = append(strconv.AppendInt(b, int64(min(room, in.body.Len())), 16), "\r\n"...)
 			b = append(loop.take(b, &in.body, room), "\r\n"...)
-		} else {
+		case len(b) == 0 && in.body.Len() <= room:
+			b = loop.lend(&in.body)
+		default:
 			b = loop.take(b, &in.body, room)
 		}
 	}
@@ -175,6 +183,14 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 
 // Readable reports whether Read may return bytes.
 func (s *Stream) Readable() bool { return s.in.text != nil || s.in.body != nil }
+
+// Unread is how many bytes of the body wait for Read.
+func (s *Stream) Unread() int {
+	if s.in.body == nil {
+		return 0
+	}
+	return s.in.body.Len()
+}
 
 // Failed reports whether the stream is reset or closed.
 func (s *Stream) Failed() bool { return s.state >= streamFailed }
