@@ -120,7 +120,7 @@ func (h *decodedHead) add(name, value string) (ok bool) {
 		return ok
 	case "content-type":
 		h.grpc = isGRPC(value)
-		h.duplex = h.duplex || h.grpc || strings.HasPrefix(value, "application/connect+")
+		h.duplex = h.duplex || strings.HasPrefix(value, "application/grpc") || strings.HasPrefix(value, "application/connect+")
 	case "expect":
 		h.duplex = true
 	case "grpc-timeout":

@@ -21,6 +21,13 @@ const (
 	smallWindow     = 1 << 10
 )
 
+// A client that has waited for an answer may cancel its request: a map does so while the user drags it.
+const (
+	rapidReset       = 20 * time.Millisecond // an earlier reset is always charged
+	maxCancels       = 1000
+	cancelsPerSecond = 500
+)
+
 // Limits on memory, in bytes.
 const (
 	maxHeaderBlock = 2 * http1.MaxHead // a somewhat too large head still gets its 431
@@ -38,14 +45,14 @@ const (
 	headTimeout  = 10 * time.Second // for the greeting, and for a header block
 	stallGrace   = 10 * time.Second // after it, answers that wait for windows cost points
 	stallTimeout = 60 * time.Second
-	pingTimeout  = 2 * time.Second        // between the two GOAWAY frames
-	rapidReset   = 500 * time.Millisecond // a later reset is a timeout; MaxStreams bounds their rate
+	pingTimeout  = 2 * time.Second // between the two GOAWAY frames
 	resetDelay   = 200 * time.Millisecond
 )
 
 // budget is what a connection has used of its limits.
 type budget struct {
 	debt        int
+	cancels     int
 	updatesOwed int64 // bytes of window updates that our DATA frames justify
 	grown, held int   // its share of the loop's figures
 	unsent      int   // bytes in the kernel at the last tick
@@ -69,6 +76,15 @@ func (c *Conn) charge(points int) {
 	if c.budget.debt = max(c.budget.debt+points, 0); c.budget.debt > maxDebt {
 		c.fail(codeEnhanceYourCalm, "too many unproductive frames")
 	}
+}
+
+// resetCost treats a cancelled request like an answered one, which pays for the frames that came with it.
+func (b *budget) resetCost(waited bool) int {
+	if !waited || b.cancels >= maxCancels {
+		return costReset
+	}
+	b.cancels++
+	return -creditWrite
 }
 
 // updateCost charges a window update unless it returns a useful part of the window that we have used.
@@ -133,6 +149,7 @@ func (s *Stream) resize(size int) {
 func (c *Conn) Tick(idle time.Duration) {
 	now, b := c.loop.Now(), &c.budget
 	c.charge(-int((now - b.ticked) * creditPerSecond / time.Second))
+	b.cancels = max(b.cancels-int((now-b.ticked)*cancelsPerSecond/time.Second), 0)
 	b.ticked = now
 	stalled := 0
 	for _, s := range c.streams {

@@ -68,20 +68,25 @@ func TestBusyClientsAreNoFlood(t *testing.T) {
 	}
 }
 
-// While one service hangs, its client cancels each call at the deadline. The other calls of that connection go on.
-func TestTimeoutsAreNoFlood(t *testing.T) {
-	p := newClient(t)
-	for first := uint32(1); first < 8000; first += 400 {
-		for id := first; id < first+400; id += 2 {
-			p.whole(id, call)
+// A map cancels its tiles while the user drags it, and a gRPC client its calls while a service hangs.
+func TestCancelledRequests(t *testing.T) {
+	for perSecond, isFlood := range map[int]bool{400: false, 2000: true} {
+		p, id := newClient(t), uint32(1)
+		for range 150 {
+			first := id
+			for range perSecond / 10 {
+				p.whole(id, get).raw(frameWindowUpdate, 0, id, number(12<<20)) // as Firefox does
+				id += 2
+			}
+			p.deliver().now += 100 * time.Millisecond
+			p.conn.Tick(time.Hour)
+			for ; first < id; first += 2 {
+				p.raw(frameReset, 0, first, number(codeCancel))
+			}
 		}
-		p.wait(500 * time.Millisecond)
-		for id := first; id < first+400; id += 2 {
-			p.raw(frameReset, 0, id, number(codeCancel))
+		if err := p.deliver().conn.Err(); (err != nil) != isFlood {
+			t.Errorf("%d a second: %v", perSecond, err)
 		}
-	}
-	if err := p.deliver().conn.Err(); err != nil {
-		t.Error(err)
 	}
 }
 

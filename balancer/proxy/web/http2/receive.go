@@ -182,9 +182,7 @@ func (c *Conn) onContinuation(f frame) {
 
 func (c *Conn) onReset(f frame) {
 	s := c.streams[f.stream]
-	if s == nil || c.loop.Now()-s.opened < rapidReset {
-		c.charge(costReset)
-	}
+	c.charge(c.budget.resetCost(s != nil && c.loop.Now()-s.opened >= rapidReset))
 	if s != nil {
 		s.refused = binary.BigEndian.Uint32(f.payload) == codeRefused
 		s.terminate()

@@ -133,7 +133,7 @@ func TestSmallBodiesGetALength(t *testing.T) {
 	newClient(t).begin(1, post).deliver().raw(frameData, 0, 1, "hi").deliver().raw(frameData, flagEndStream, 1, "ho").
 		expectText(head + "content-length: 4\n\nhiho")
 	newClient(t).begin(1, post).raw(frameData, 0, 1, "hi").wait(time.Second).expectText(head + inChunks + "2\nhi\n")
-	for _, field := range []string{"expect=100-continue", "content-type=application/grpc", "content-type=application/connect+proto"} {
+	for _, field := range []string{"expect=100-continue", "content-type=application/grpc-web", "content-type=application/connect+proto"} {
 		newClient(t).begin(1, post+"|"+field).expectText(head + strings.Replace(field, "=", ": ", 1) + "\n" + inChunks)
 	}
 	p := newClient(t).begin(1, post)
