@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"meshnode/balancer/proxy/relay"
+	"meshnode/balancer/proxy/web/http1"
 	"meshnode/balancer/proxy/web/http2"
 )
 
@@ -99,4 +100,18 @@ func (h *http2State) eachWorker(f func(*workerSession)) {
 			f(w)
 		}
 	}
+}
+
+func isCall(r *http1.Request) bool {
+	return r.Rest && http2.IsGRPC(string(field(&r.Head, "content-type")))
+}
+
+// noAnswer explains a missing answer. The usual cause with gRPC is an app that names the wrong protocol.
+func noAnswer(x *exchange, up *upstream, why string) *http1.Refusal {
+	if stream, ok := up.sock.(*http2.Stream); ok && stream.WrongProtocol() {
+		why = "the worker does not speak HTTP/2 without TLS; an app with HTTP/1.1 needs protocol: http"
+	} else if x.request.grpc && x.site.Workers != GRPC {
+		why += "; a gRPC app needs protocol: grpc"
+	}
+	return &http1.Refusal{Status: 502, Why: why}
 }

@@ -236,3 +236,23 @@ func TestSloppyAnswersOverHTTP2(t *testing.T) {
 		}
 	}
 }
+
+// The answer names the key to change, where an app's protocol is not that of its workers.
+func TestWrongProtocolIsNamed(t *testing.T) {
+	forgotten, worker := grpcSite(t, 100)
+	defer worker.Close()
+	forgotten.e.SetTable(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: forgotten.bal.Picker("shop")}}}))
+	mistaken := newSite(t, "b", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Workers: GRPC}}})
+	mistaken.worker("w1", hello)
+	for want, back := range map[string]*site{"needs protocol: grpc": forgotten, "needs protocol: http": mistaken} {
+		for _, s := range []*site{back, frontOf(back)} {
+			res, err := s.http2Client().RoundTrip(grpcCall(strings.NewReader("hello")))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if res.Body.Close(); !strings.Contains(res.Header.Get("Grpc-Message"), want) {
+				t.Errorf("%s: %v", want, res.Header)
+			}
+		}
+	}
+}

@@ -21,8 +21,8 @@ const (
 	grpcUnauthenticated   = "16"
 )
 
-// isGRPC excludes gRPC-Web, which is ordinary HTTP.
-func isGRPC(contentType string) bool {
+// IsGRPC reports whether a content type is that of gRPC. It excludes gRPC-Web, which is ordinary HTTP.
+func IsGRPC(contentType string) bool {
 	rest, ok := strings.CutPrefix(contentType, "application/grpc")
 	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';')
 }

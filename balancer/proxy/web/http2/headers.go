@@ -119,7 +119,7 @@ func (h *decodedHead) add(name, value string) (ok bool) {
 		ok, h.length = err == nil && h.length < 0, int64(n)
 		return ok
 	case "content-type":
-		h.grpc = isGRPC(value)
+		h.grpc = IsGRPC(value)
 		h.duplex = h.duplex || strings.HasPrefix(value, "application/grpc") || strings.HasPrefix(value, "application/connect+")
 	case "expect":
 		h.duplex = true

@@ -145,7 +145,7 @@ func (s *Stream) sendAnswerHead(head, body []byte) {
 		s.answerHandshake(status, fields)
 		return
 	case status[0] == '1':
-	case s.kind == kindGRPC && !isGRPC(valueOf(fields, "content-type")):
+	case s.kind == kindGRPC && !IsGRPC(valueOf(fields, "content-type")):
 		s.failCall(grpcCode(status), errorMessage(status, fields, body, s.out.left))
 		return
 	case s.kind == kindGRPC: // a length would forbid the trailers of failCall, and clients show it as metadata

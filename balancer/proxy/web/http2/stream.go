@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net"
 	"strconv"
 	"syscall"
 	"time"
@@ -197,6 +198,11 @@ func (s *Stream) Failed() bool { return s.state >= streamFailed }
 
 // Refused reports whether the server guarantees that it has not processed the request (RFC 9113, 8.7).
 func (s *Stream) Refused() bool { return s.refused }
+
+// WrongProtocol reports whether the peer has begun the connection with something other than HTTP/2.
+func (s *Stream) WrongProtocol() bool {
+	return !s.conn.in.greeted && s.conn.err != nil && !errors.Is(s.conn.err, net.ErrClosed)
+}
 
 // Close ends the handler's use of the stream and calls its Gone. A complete answer is still delivered.
 func (s *Stream) Close(reset bool) {
