@@ -110,41 +110,6 @@ func (c *Conn) holdsTooMuch() bool {
 	return c.loop.held > maxLoopHeld && c.budget.held > fairHeld && c.isServer()
 }
 
-// updateWindow returns the bytes that the handler has read to the peer. The window grows while the handler keeps up.
-func (s *Stream) updateWindow() {
-	in, now, unread := &s.in, s.conn.loop.Now(), s.Unread()
-	if in.phase != phaseBody || in.size-in.window-unread < in.size/4 || in.left >= 0 && 2*in.left < int64(in.window) {
-		return
-	}
-	if unread < smallWindow && now-in.updated < time.Second {
-		s.grow()
-	}
-	s.conn.sendNumber(frameWindowUpdate, s.id, uint32(in.size-in.window-unread))
-	in.window, in.updated = in.size-unread, now
-}
-
-func (s *Stream) grow() {
-	c, size, loopLimit := s.conn, min(max(8*s.in.size, firstGrowth), maxWindow), maxLoopGrowth
-	if !c.isServer() {
-		size = workerWindow
-	} else if size > firstGrowth {
-		loopLimit /= 2
-	}
-	switch more := size - s.in.size; {
-	case more == 0, s.in.left >= 0 && s.in.left <= int64(s.in.size):
-	case c.budget.grown+more > maxConnGrowth || c.loop.grown+more > loopLimit:
-		c.loop.Stats.Throttled.Add(1)
-	default:
-		s.resize(size)
-	}
-}
-
-func (s *Stream) resize(size int) {
-	s.conn.budget.grown += size - s.in.size
-	s.conn.loop.grown += size - s.in.size
-	s.in.size = size
-}
-
 // Tick applies the time limits; call it twice a second. A connection without streams shuts down after idle.
 func (c *Conn) Tick(idle time.Duration) {
 	now, b := c.loop.Now(), &c.budget

@@ -172,7 +172,7 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 		text.Write(append(append(append(text.AvailableBuffer(), http1.LastChunk...), in.trailers...), http1.LastLine...))
 		b = loop.take(b, &in.text, len(buf)-len(b))
 	}
-	s.updateWindow()
+	in.updateWindow(s.conn, s.id)
 	switch {
 	case len(b) > 0:
 		return b, nil
@@ -186,12 +186,7 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 func (s *Stream) Readable() bool { return s.in.text != nil || s.in.body != nil }
 
 // Unread is how many bytes of the body wait for Read.
-func (s *Stream) Unread() int {
-	if s.in.body == nil {
-		return 0
-	}
-	return s.in.body.Len()
-}
+func (s *Stream) Unread() int { return s.in.unread() }
 
 // Failed reports whether the stream is reset or closed.
 func (s *Stream) Failed() bool { return s.state >= streamFailed }
@@ -209,7 +204,7 @@ func (s *Stream) Close(reset bool) {
 	switch {
 	case s.state == streamDetached:
 		return
-	case !s.isOpen():
+	case s.conn.streams[s.id] == nil: // it has ended
 	case !s.conn.isServer() && s.out.phase == phaseHead: // the server has not heard of the stream
 		s.remove()
 	case !s.conn.isServer():
@@ -230,7 +225,7 @@ func (s *Stream) detach(why relay.Cause) {
 	s.state, s.handler = streamDetached, nil
 	s.conn.loop.release(&s.in.text)
 	s.conn.loop.release(&s.in.body)
-	s.resize(defaultWindow)
+	s.in.resize(s.conn, defaultWindow)
 	if h != nil {
 		h.Gone(why)
 	}
@@ -241,8 +236,6 @@ func (s *Stream) abandon() {
 	s.state = max(s.state, streamFailed)
 	s.notify()
 }
-
-func (s *Stream) isOpen() bool { return s.conn.streams[s.id] != nil }
 
 func (s *Stream) refuse() {
 	s.conn.loop.Stats.Refused.Add(1)
