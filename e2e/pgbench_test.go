@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -30,6 +29,20 @@ func (r *pgbenchRoute) measure(b *testing.B, d *debianLab) {
 	r.rates, r.costs = append(r.rates, rate), append(r.costs, float64(cpu.Microseconds())/queries)
 }
 
+// startTCPProxy starts HAProxy on a server, and returns a function for its CPU time.
+func startTCPProxy(b *testing.B, d *debianLab, host int, name, lines string) func() time.Duration {
+	b.Helper()
+	d.write(host, name+".cfg", "global\n maxconn 100\nlisten db\n mode tcp\n"+lines)
+	d.sh(host, "haproxy -D -f "+name+".cfg -p "+name+".pid")
+	return func() time.Duration {
+		ticks, err := strconv.Atoi(d.sh(host, `awk '{print $14 + $15}' /proc/$(cat `+name+`.pid)/stat`))
+		if err != nil {
+			b.Fatal(err)
+		}
+		return time.Duration(ticks) * 10 * time.Millisecond
+	}
+}
+
 // BenchmarkPostgres runs pgbench -S over each route in turn. One iteration is one round.
 func BenchmarkPostgres(b *testing.B) {
 	d := newDebianLab(b, 2, "haproxy")
@@ -40,21 +53,17 @@ func BenchmarkPostgres(b *testing.B) {
 		pg_ctlcluster 15 main restart
 		pgbench -q -i -s 5 -h 127.0.0.1 -U postgres shop
 		meshnode start -n db -connect 127.0.0.1:5432 -on-node h1 -port 127.0.0.1:5432`)
-	d.write(2, "haproxy.cfg", fmt.Sprintf("global\n maxconn 100\nlisten db\n mode tcp\n bind 127.0.0.1:5000\n server db %s:5432", db))
-	d.sh(2, "haproxy -D -f haproxy.cfg -p haproxy.pid")
-	haproxy := func() time.Duration {
-		ticks, err := strconv.Atoi(d.sh(2, `awk '{print $14 + $15}' /proc/$(cat haproxy.pid)/stat`))
-		if err != nil {
-			b.Fatal(err)
-		}
-		return time.Duration(ticks) * 10 * time.Millisecond
-	}
+	d.sh(1, "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=db -keyout db.pem.key -out db.pem")
+	haproxy := startTCPProxy(b, d, 2, "plain", "bind 127.0.0.1:5000\nserver db "+db+":5432")
+	far := startTCPProxy(b, d, 1, "far", "bind :5002 ssl crt db.pem\nserver db 127.0.0.1:5432")
+	near := startTCPProxy(b, d, 2, "near", "bind 127.0.0.1:5001\nserver db "+db+":5002 ssl verify none ciphersuites TLS_AES_128_GCM_SHA256")
 	none := func() time.Duration { return 0 }
 	nodes := func() time.Duration { return d.nodes[0].CPU() + d.nodes[1].CPU() }
 	routes := []*pgbenchRoute{
 		{name: "direct", target: "sslmode=disable host=" + db, proxyCPU: none},
 		{name: "direct with TLS", target: "sslmode=require host=" + db, proxyCPU: none},
 		{name: "HAProxy", target: "sslmode=disable host=127.0.0.1 port=5000", proxyCPU: haproxy},
+		{name: "two HAProxy, TLS", target: "sslmode=disable host=127.0.0.1 port=5001", proxyCPU: func() time.Duration { return near() + far() }},
 		{name: "meshnode", target: "sslmode=disable host=127.0.0.1", proxyCPU: nodes},
 	}
 	for b.Loop() {
