@@ -60,6 +60,7 @@ func (q *requests) counts() []telemetry.Count {
 		telemetry.Total("http_requests_limited_total", "Requests refused because their client had sent too many for the site.", func() float64 { return float64(q.engine.Stats().Limited) }),
 		telemetry.Total("http_clients_forgotten_total", "Clients whose requests were no longer counted before their time, because too many were.", func() float64 { return float64(q.engine.Stats().Forgotten) }),
 		telemetry.Total("http_requests_retried_total", "Requests that were given to another worker, or on another connection.", func() float64 { return float64(q.engine.Stats().Retried) }),
+		telemetry.Total("http_dial_waits_total", "Requests that waited because 16 connections to the same server were being opened.", func() float64 { return float64(q.engine.Stats().DialWaits) }),
 		telemetry.Gauge("http2_connections", "Clients' connections that speak HTTP/2.", func() float64 { return float64(q.engine.Stats().Sessions) }),
 		telemetry.Gauge("http2_streams", "Requests, WebSockets and gRPC calls in progress on these connections.", func() float64 { return float64(q.engine.Stats().Streams) }),
 		telemetry.Total("http2_floods_total", "HTTP/2 connections closed for too many unproductive frames.", func() float64 { return float64(q.engine.Stats().HTTP2.Floods.Load()) }),

@@ -78,6 +78,7 @@ func (s *shard) enterDial(t target, x *exchange) bool {
 		s.dials[t] = q
 	}
 	if q.active >= maxDials {
+		s.e.stats.dialWaits.Add(1)
 		q.waiting = append(q.waiting, waitingRequest{x, x.life})
 		return false
 	}
