@@ -39,7 +39,7 @@ func (s *dataScan) walk(ctx context.Context, root, path string) {
 		switch {
 		case entry == nil:
 		case entry.IsDir():
-			if rel != "." && disposable(entry.Name()) || s.reported(rel) || onNetwork(name) {
+			if rel != "." && disposable(entry.Name()) || buildOutput(rel) || s.reported(rel) || onNetwork(name) {
 				return fs.SkipDir
 			}
 		case entry.Type().IsRegular() && s.written(rel, entry):
@@ -60,7 +60,7 @@ func (s *dataScan) classify(root, rel string) {
 		if !disposable(base) && !slices.Contains(s.databases, database) {
 			s.databases = append(s.databases, database)
 		}
-	case strings.HasPrefix(base, "."):
+	case strings.HasPrefix(base, ".") || temporary(rel):
 	case folder != "" && (s.exact || !isSource(rel)):
 		s.uploads = append(s.uploads, folder+"/")
 	case s.exact && isMedia(rel) && !s.reported(rel) && !slices.Contains(s.uploads, filepath.Dir(rel)+"/"):
@@ -76,7 +76,18 @@ func (s *dataScan) reported(rel string) bool {
 // disposable reports whether each server may well have its own copy of a file or folder.
 func disposable(name string) bool {
 	return strings.Contains(strings.ToLower(name), "cache") ||
-		slices.Contains([]string{"node_modules", ".git", ".next", "vendor", "venv", ".venv", "tmp", "temp", "log", "logs"}, name)
+		slices.Contains([]string{"node_modules", ".git", "vendor", "venv", ".venv", "log", "logs"}, name)
+}
+
+// buildOutput reports whether a folder holds pages that Next.js renders. Its standalone server runs in a folder beside them.
+func buildOutput(rel string) bool {
+	return filepath.Base(filepath.Dir(rel)) == ".next" && filepath.Base(rel) != "standalone"
+}
+
+// temporary reports whether a file is in a folder that uploads only pass through. A database there still counts: AdonisJS
+// keeps its own in tmp.
+func temporary(rel string) bool {
+	return strings.Contains("/"+rel, "/tmp/") || strings.Contains("/"+rel, "/temp/")
 }
 
 // uploadFolder returns the outermost folder of rel whose name suggests uploads, or "".

@@ -23,6 +23,8 @@ func TestDataScan(t *testing.T) {
 		{"content/images/a.PNG content/images/b.png", "content/images/", true},
 		{"node_modules/x/a.db .next/cache/a.webp tmp/uploads/1 cache.db", "", true},
 		{"dist/logo.png src/upload/form.tsx", "", false},
+		{"build/tmp/a.png build/tmp/adonis.db", "build/tmp/adonis.db", true},
+		{".next/server/app/upload/a.html .next/standalone/.next/server/a.png .next/standalone/uploads/1", ".next/standalone/uploads/", true},
 		{"uploads/1f3a", "uploads/", false},
 	} {
 		dir := t.TempDir()
