@@ -113,6 +113,48 @@ func TestFormerMigrationDoesNotRunAgain(t *testing.T) {
 	}
 }
 
+// The same holds if the node's process, or the whole server, restarts while the new migration runs.
+func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	n := lab.New(t, 1).Cluster()[0]
+	for app, c := range map[string]struct {
+		count   string
+		restart func()
+	}{
+		"each": {"-i=1", func() { n.Must("upgrade", another(t, "meshnode-next")) }},
+		"once": {"-total=1", func() { n.Kill(); n.Restart() }},
+	} {
+		r := release{notes: t.TempDir()}
+		start := func(script string, flags ...string) {
+			n.Must("start", append(flags, "-replace", "-n", app, "-cwd", r.notes, c.count, "-no-autorestart", script)...)
+		}
+		start("echo v1 >> runs")
+		if app == "once" {
+			awaitOutput(t, n, `"ran"`, "describe", "-json", app)
+		}
+		start("echo v2 | tee -a runs; until [ -e fail ]; do sleep 0.05; done; exit 1", "-detach", "-wait-ready", "-listen-timeout=5m")
+		awaitOutput(t, n, "v2", "logs", "-nostream", app)
+		c.restart()
+		n.Voters(time.Minute, 1, 1)
+		if err := os.WriteFile(filepath.Join(r.notes, "fail"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		lab.Eventually(t, time.Minute, func() error {
+			all, _ := n.Workers()
+			for _, w := range all {
+				if w.App == app && w.Release == 1 && w.Status == "stopped" {
+					return nil
+				}
+			}
+			return fmt.Errorf("%s is not back at its first release: %+v", app, all)
+		})
+		if ran := r.ran(t, "runs"); slices.Contains(ran[1:], "v1") {
+			t.Errorf("%s: the migrations that ran are %v", app, ran)
+		}
+	}
+}
+
 // A former release is back on all servers at once, and not on one after the other.
 func TestRollbackIsEverywhereAtOnce(t *testing.T) {
 	lab.Beside(t)

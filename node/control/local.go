@@ -136,8 +136,8 @@ func (c *local) onTrial(app spec.App, slots []supervisor.Status) string {
 		return ""
 	}
 	for _, s := range slots {
-		if s.Release == app.Release && s.Ill != "" {
-			return s.Ill
+		if s.Release == app.Release && s.Busy.Ill != "" {
+			return s.Busy.Ill
 		}
 	}
 	for _, x := range c.o.Exits.list(c.cluster.Node) {

@@ -29,8 +29,8 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 		}
 	}
 	for _, s := range c.slots(scope) {
-		if s.Ill != "" {
-			out = append(out, api.Warning{App: s.App, What: fmt.Sprintf("%s/%d on %s gets no connections: %s", s.App, s.Slot, c.cluster.Node, s.Ill),
+		if s.Busy.Ill != "" {
+			out = append(out, api.Warning{App: s.App, What: fmt.Sprintf("%s/%d on %s gets no connections: %s", s.App, s.Slot, c.cluster.Node, s.Busy.Ill),
 				Remedy: "it is replaced by itself if that lasts; see: meshnode logs " + api.Word(s.App)})
 		}
 	}

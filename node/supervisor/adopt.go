@@ -29,6 +29,7 @@ type record struct {
 	Addr     string    `json:"addr,omitempty"`
 	Started  time.Time `json:"started"`
 	Restarts int       `json:"restarts,omitempty"`
+	Finished uint64    `json:"finished,omitempty"` // as in Status
 	stage
 	Listens []nodeipc.Query `json:"listens,omitempty"`
 	User    int             `json:"user"`
@@ -271,7 +272,7 @@ func (s *slot) take(p *process, r record) {
 	case pr.cur == nil:
 		pr.cur, pr.begun, pr.spec = p, true, p.spec
 		s.status = Status{App: s.app, Slot: s.index, State: StateStarting, PID: p.PID, Worker: p.ID, Mode: p.Mode, Release: p.Release,
-			Restarts: r.Restarts, StartedAt: p.started}
+			Restarts: r.Restarts, StartedAt: p.started, Trouble: Trouble{Finished: r.Finished}}
 		if r.Ready {
 			s.status.State = StateReady
 		}

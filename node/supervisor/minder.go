@@ -207,10 +207,10 @@ func (m *minder) note(p *process, ill string) {
 			m.sup.log.Info("worker is well again, and gets connections", "worker", p.ID)
 		}
 	}
-	if sl := m.sup.slot(p.App, p.Slot); sl != nil && sl.snapshot().Ill != ill {
+	if sl := m.sup.slot(p.App, p.Slot); sl != nil && sl.snapshot().Busy.Ill != ill {
 		sl.publish(func(st *Status) {
 			if st.Worker == p.ID {
-				st.Ill = ill
+				st.Busy.Ill = ill
 			}
 		})
 	}

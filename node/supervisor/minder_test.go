@@ -186,12 +186,12 @@ func TestHungWorker(t *testing.T) {
 	send(t, st[0].PID, syscall.SIGUSR2)
 	send(t, st[1].PID, syscall.SIGUSR2)
 	old, other := st[0], st[1]
-	ill := b.until("no connections", func(s Status) bool { return s.Ill != "" })
-	if !strings.HasPrefix(ill.Ill, "its event loop is blocked for ") || ill.PID != old.PID || ill.State != StateReady {
+	ill := b.until("no connections", func(s Status) bool { return s.Busy.Ill != "" })
+	if !strings.HasPrefix(ill.Busy.Ill, "its event loop is blocked for ") || ill.PID != old.PID || ill.State != StateReady {
 		t.Errorf("status %+v", ill)
 	}
 	again := b.until("replacement", func(s Status) bool { return s.PID != old.PID && s.State == StateReady })
-	if again.Ill != "" || again.Restarts != 1 {
+	if again.Busy.Ill != "" || again.Restarts != 1 {
 		t.Errorf("status %+v", again)
 	}
 	b.eventually("end of the hung worker", func() bool { return b.r.has("ended " + old.Worker) })
@@ -249,11 +249,11 @@ func TestHealthCheckTCP(t *testing.T) {
 	if err := b.sup.Signal("app", "SIGUSR2"); err != nil {
 		t.Fatal(err)
 	}
-	st := b.until("illness", func(s Status) bool { return s.Ill != "" })
-	if !strings.HasPrefix(st.Ill, "its health check fails: dial tcp 127.0.0.1:") || !strings.HasSuffix(st.Ill, "connection refused") {
+	st := b.until("illness", func(s Status) bool { return s.Busy.Ill != "" })
+	if !strings.HasPrefix(st.Busy.Ill, "its health check fails: dial tcp 127.0.0.1:") || !strings.HasSuffix(st.Busy.Ill, "connection refused") {
 		t.Errorf("status %+v", st)
 	}
-	b.until("replacement", func(s Status) bool { return s.PID != old.PID && s.State == StateReady && s.Ill == "" })
+	b.until("replacement", func(s Status) bool { return s.PID != old.PID && s.State == StateReady && s.Busy.Ill == "" })
 }
 
 func TestHealthCheck(t *testing.T) {
@@ -291,12 +291,12 @@ func TestHealthCheck(t *testing.T) {
 			be(true)
 			old := b.ready(1)
 			be(false)
-			st := b.until("illness", func(s Status) bool { return s.Ill != "" })
-			if st.Ill != "its health check fails: GET /health is answered with 503 Service Unavailable" || !b.r.has("unroute app/0#1") {
+			st := b.until("illness", func(s Status) bool { return s.Busy.Ill != "" })
+			if st.Busy.Ill != "its health check fails: GET /health is answered with 503 Service Unavailable" || !b.r.has("unroute app/0#1") {
 				t.Errorf("status %+v", st)
 			}
 			be(true)
-			b.until("recovery", func(s Status) bool { return s.Ill == "" })
+			b.until("recovery", func(s Status) bool { return s.Busy.Ill == "" })
 			if st := b.sup.Status()[0]; st.PID != old.PID || st.Restarts != 0 {
 				t.Errorf("status %+v", st)
 			}

@@ -88,7 +88,7 @@ func (s *slot) promote(p *process, unproven bool) {
 	s.log.Info("worker is ready", "release", p.Release)
 	s.publish(func(st *Status) {
 		st.State, st.PID, st.Worker, st.Mode = StateReady, p.PID, p.ID, p.Mode
-		st.Release, st.Replacing, st.StartedAt, st.Ill, st.Done, st.Late, st.Unproven = p.Release, 0, p.started, "", false, false, unproven
+		st.Release, st.Replacing, st.StartedAt, st.Busy.Ill, st.Done, st.Late, st.Unproven = p.Release, 0, p.started, "", false, false, unproven
 		if renewed != nil {
 			st.Restarts++
 		}
@@ -233,6 +233,14 @@ func (s *slot) leave(p *process) {
 		}
 	})
 	s.rest.note(s)
+}
+
+// reopen prepares the status of a slot without a worker for another release.
+func reopen(s *Status, release uint64) {
+	if s.Done && s.Ran && s.Release < release {
+		s.Finished = s.Release
+	}
+	s.Done, s.Ran, s.Again = false, false, ""
 }
 
 // renew starts a successor of the same release, if the worker that is meant still serves.

@@ -99,7 +99,7 @@ func (s *slot) process(spec Spec, number int, run string) *process {
 	return &process{spec: spec, birth: birth{number: number, run: run}, rise: rise{socket: -1, up: make(chan struct{})}, sup: s.sup,
 		done: make(chan struct{}), events: s.events, life: life{killed: make(chan struct{})},
 		place: place{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
-		notes: notes{record: record{Restarts: s.snapshot().Restarts}}}
+		notes: notes{record: record{Restarts: s.snapshot().Restarts, Finished: s.snapshot().Finished}}}
 }
 
 // prepare chooses what the process needs before its fork, and returns the program's path.

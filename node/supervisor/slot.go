@@ -180,7 +180,7 @@ func (s *slot) obey(c command) {
 	case s.procs.cur == nil:
 		s.abandonNext()
 		s.back = backoff{}
-		s.publish(func(st *Status) { st.Done, st.Ran, st.Again = false, false, "" })
+		s.publish(func(st *Status) { reopen(st, c.spec.Release) })
 		s.begin(c.spec)
 	case !s.procs.cur.ready:
 		// What is being started is outdated; it serves nobody.

@@ -232,6 +232,7 @@ type Busy struct {
 	Known bool    // Known is unset for a worker that does not tell, and before its first word.
 	// Standby is why the serves check keeps connections from the ready worker; empty if it does not.
 	Standby string
+	Ill     string // Ill is why the worker is given no connections though it runs; empty while it is well.
 }
 
 // Trouble is what went wrong in a slot.
@@ -241,12 +242,12 @@ type Trouble struct {
 	Tail     []string // Tail is the last output of the process that failed.
 	Done     bool     // Done: the worker ended by itself and is not to be started again (State is StateStopped).
 	Ran      bool     // Ran: the last worker that ended had done its work: it ended by itself, in order, and never was to serve.
+	Finished uint64   // Finished is the last release whose program had done its work when a newer release came; 0 = none.
 	Late     bool     // Late: the worker takes longer to come up than it should, and goes on (State is StateStarting).
 	Again    string   // Again says when a worker that ended by itself is started again; empty where it is not.
 	Unproven bool     // Unproven: the worker is ready, but has not stayed up as long as a new release must.
 	Asleep   bool     // Asleep: the program, or that of the release Replacing, waits for its first time by the clock here.
 	Spare    bool     // Spare: the slot is left empty, because the app can run with one worker only (see Uncaught).
-	Ill      string   // Ill is why the worker is given no connections though it runs; empty while it is well.
 }
 
 // Sockets returns duplicates of the sockets on which the worker listens at its private port; see procfs.Sockets.

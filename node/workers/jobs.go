@@ -43,10 +43,18 @@ type slotID struct {
 // If the newer release is refused, the cluster returns to that release, and its migration must not run again.
 type endedRuns map[slotID]uint64
 
-// note looks at a slot that is about to get the release of next.
+// note looks at a slot that is about to get the release of next. This table is lost when the node restarts. The slot's status
+// outlives the node's process, and the cluster's note of the last run outlives the server.
 func (e endedRuns) note(id slotID, next spec.App, all []supervisor.Status) {
+	if next.Placement.Once() && next.Ran.Time != 0 && next.Ran.Release < next.Release {
+		e[id] = max(e[id], next.Ran.Release)
+	}
 	for _, s := range all {
-		if s.App == id.app && s.Slot == id.slot && s.Release < next.Release && s.Done && HasRun(s) {
+		if s.App != id.app || s.Slot != id.slot {
+			continue
+		}
+		e[id] = max(e[id], s.Finished)
+		if s.Release < next.Release && s.Done && HasRun(s) {
 			e[id] = s.Release
 		}
 	}

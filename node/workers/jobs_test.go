@@ -55,3 +55,17 @@ func TestWaits(t *testing.T) {
 		}
 	}
 }
+
+// A server takes over a migration that is on trial. Its failed run replaces the cluster's note before the release is refused.
+func TestMigrationThatRanElsewhereStaysEnded(t *testing.T) {
+	ended, id, app := make(endedRuns), slotID{"migrate", 0}, spec.App{Name: "migrate"}
+	app.Restart.Off, app.Placement.Total = true, 1
+	app.Release, app.Ran = 2, spec.Ran{Release: 1, Time: 1}
+	if ended.note(id, app, nil); ended.has(id, app) {
+		t.Error("the new migration does not run")
+	}
+	app.Release, app.Ran = 1, spec.Ran{Release: 2, Time: 2}
+	if ended.note(id, app, nil); !ended.has(id, app) {
+		t.Error("the former migration runs again")
+	}
+}
