@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"syscall"
 
 	"meshnode/balancer/proxy"
@@ -78,4 +79,15 @@ func leaveAlone(r *routes, k listenKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.opened(k)
+}
+
+func serviceHooks(r *routes) supervisor.ServiceHooks {
+	return supervisor.ServiceHooks{OnReset: r.resetCarried, Listeners: func(app string) (out []netip.AddrPort) {
+		for _, l := range r.Proxy.Listeners() {
+			if l.App == app {
+				out = append(out, l.Addr)
+			}
+		}
+		return out
+	}}
 }

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"context"
+	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -24,6 +25,12 @@ type Service struct {
 	URL     string // URL must return a 2xx status; $PORT in it is the worker's port.
 	Command string // Command is a shell command that must exit with 0.
 	Connect string // Connect is the address of an external program; the worker's process is only a placeholder.
+}
+
+// ServiceHooks connect the serves check to the data path. Each may be nil.
+type ServiceHooks struct {
+	OnReset   func(Worker)                      // OnReset is called after the connections of a worker were reset.
+	Listeners func(app string) []netip.AddrPort // Listeners are the addresses that the node has open for an app.
 }
 
 // Checks is the state of a worker's checks, which the data path shares.
@@ -109,12 +116,16 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 func (w standbyWatch) options() serves.Options {
 	p, health := w.p, w.p.spec.Health
 	o := serves.Options{Interval: health.Interval, Timeout: health.Timeout, Fall: health.Fall, OnReset: func() {
-		if p.sup.o.OnReset != nil {
-			p.sup.o.OnReset(p.Worker)
+		if p.sup.o.Service.OnReset != nil {
+			p.sup.o.Service.OnReset(p.Worker)
 		}
 	}}
+	var own func() []netip.AddrPort
+	if p.sup.o.Service.Listeners != nil {
+		own = func() []netip.AddrPort { return p.sup.o.Service.Listeners(p.App) }
+	}
 	if !p.spec.Datagrams {
-		o.Confirm = serves.TCP(p.Addr)
+		o.Confirm = serves.TCP(p.Addr, own)
 	}
 	switch port := strconv.Itoa(p.spec.Port); {
 	case health.Service.URL != "":
@@ -122,7 +133,7 @@ func (w standbyWatch) options() serves.Options {
 	case health.Service.Command != "":
 		o.Check = w.command()
 	default:
-		o.Check, o.Confirm = serves.TCP(p.Addr), nil
+		o.Check, o.Confirm = serves.TCP(p.Addr, own), nil
 	}
 	return o
 }

@@ -35,7 +35,7 @@ type Options struct {
 	Owner   func(port int) (app string, ok bool)
 	OnLoad  func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. nil = nobody.
 	OnExit  func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. nil = nobody.
-	OnReset func(Worker)               // OnReset is called after the connections of a worker were reset. It may be nil.
+	Service ServiceHooks
 	Logger  hclog.Logger
 	Metrics *metrics.Metrics // Metrics may be nil.
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"syscall"
 
 	"meshnode/node/supervisor/tool"
 )
@@ -24,21 +23,6 @@ var errNoAnswer = errors.New("the check got no answer")
 
 // Check returns nil if the worker accepts connections now, and otherwise the reason.
 type Check func(context.Context) error
-
-// TCP passes if addr accepts a connection.
-func TCP(addr string) Check {
-	return func(ctx context.Context) error {
-		conn, err := dial(ctx, "tcp", addr)
-		switch {
-		case errors.Is(err, syscall.ECONNREFUSED):
-			// This is no certain no: a program that shuts down gracefully still serves its open connections.
-			return fmt.Errorf("%w: nothing listens on %s", errNoAnswer, addr)
-		case err != nil:
-			return fmt.Errorf("%w: %w", errNoAnswer, err)
-		}
-		return conn.Close()
-	}
-}
 
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	var d net.Dialer
@@ -59,6 +43,9 @@ func URL(url string) Check {
 		}
 		req.Header.Set("User-Agent", "meshnode-health")
 		res, err := client.Do(req)
+		if err != nil && strings.Contains(err.Error(), "x509: ") {
+			return fmt.Errorf("%w: %w; for a private certificate, use the command: curl -fsk URL", errNoAnswer, errors.Unwrap(err))
+		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", errNoAnswer, err)
 		}

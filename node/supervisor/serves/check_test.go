@@ -3,8 +3,10 @@ package serves
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"strings"
 	"syscall"
@@ -21,18 +23,28 @@ func TestChecks(t *testing.T) {
 	mux.HandleFunc("/broken", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	server := httptest.NewServer(mux)
 	defer server.Close()
+	secure := httptest.NewTLSServer(mux)
+	defer secure.Close()
 	addr := server.Listener.Addr().String()
+	listensOn := func(host string) func() []netip.AddrPort {
+		at := netip.MustParseAddrPort(strings.Replace(addr, "127.0.0.1", host, 1))
+		return func() []netip.AddrPort { return []netip.AddrPort{at} }
+	}
 	run := tool.Evaluation{Env: []string{"PORT=7"}, Time: time.Minute}
 	for i, c := range []struct {
 		check      Check
 		want       string
 		unanswered bool
 	}{
-		{TCP(addr), "<nil>", false},
+		{TCP(addr, nil), "<nil>", false},
+		{TCP(addr, listensOn("127.0.0.2")), "<nil>", false},
+		{TCP(addr, listensOn("127.0.0.1")), "leads back", false},
+		{TCP(addr, listensOn("[::]")), "leads back", false},
 		{URL(server.URL + "/primary"), "<nil>", false},
 		{URL(server.URL + "/moved"), "returned status 302", false},
 		{URL("http://ann:secret@" + addr + "/other"), "returned status 404", false},
 		{URL("http://ann:secret@" + addr + "/broken"), "no answer", true},
+		{URL(secure.URL + "/primary"), "curl -fsk", true},
 		{Command("test $PORT = 7", run), "<nil>", false},
 		{Command("echo out; echo err >&2; exit 3", run), "code 3: err", false},
 		{Command("kill -9 $$", run), "a signal", true},
@@ -54,4 +66,34 @@ func TestCommandOfAnotherUserCannotGainPrivileges(t *testing.T) {
 	if err := Command(`test $(id -u) = 65534 && grep -q 'NoNewPrivs:.1' /proc/self/status`, run)(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+// MySQL logs each connection that does not log in, and blocks a host after 100 of them.
+func TestProgramDoesNotSeeTCPChecks(t *testing.T) {
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	const checks = 20
+	for range checks {
+		if err := TCP(l.Addr().String(), nil)(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	last, err := net.Dial("tcp4", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer last.Close()
+	for range checks / 2 { // the kernel completes a handshake if this process stalls during a check
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if conn.Close(); conn.RemoteAddr().String() == last.LocalAddr().String() {
+			return
+		}
+	}
+	t.Error("the program accepted the checks' connections")
 }

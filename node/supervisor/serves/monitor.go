@@ -77,7 +77,7 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 			continue
 		case <-timer.C:
 		}
-		served := m.serving()
+		served, begun := m.serving(), time.Now()
 		err := ask(ctx, o, served)
 		if ctx.Err() != nil {
 			return
@@ -89,10 +89,14 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 		if served && err != nil {
 			interval = firstInterval
 		}
-		timer.Reset(min(interval, o.Interval))
+		timer.Reset(pause(min(interval, o.Interval), time.Since(begun)))
 		interval = min(interval*5/4, maxInterval)
 	}
 }
+
+// pause returns the time until the next check. A check's duration counts towards the interval, or it would delay a failover
+// twice. Half of the interval always stays free, so that slow checks do not keep a core busy.
+func pause(interval, took time.Duration) time.Duration { return max(interval-took, interval/2) }
 
 // ask runs one check within the timeout.
 func ask(ctx context.Context, o Options, serving bool) error {

@@ -59,3 +59,19 @@ func play(ctx context.Context, answers []string) string {
 	})
 	return strings.Join(events, " ")
 }
+
+func TestSlowCheckStillRunsEverySecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var before, last time.Time
+		New().Run(ctx, Options{Interval: time.Minute, Timeout: time.Second, Report: func(string) {}, Check: func(context.Context) error {
+			before, last = last, time.Now()
+			<-time.After(400 * time.Millisecond)
+			return nil
+		}})
+		if gap := last.Sub(before); gap != time.Second {
+			t.Errorf("the checks begin %s apart", gap)
+		}
+	})
+}
