@@ -10,6 +10,7 @@ import (
 func TestServiceMistakes(t *testing.T) {
 	for flags, want := range map[string]string{
 		"-connect 5433 -port 7":                              "give it a name",
+		"-replace -n db -connect 5433":                       "no address for its clients",
 		"-n db -connect 5433":                                "no address for its clients",
 		"-n db -connect 5433 -port 7 server.js":              "remove either connect or the script",
 		"-n db -connect postgres://a:b@db/x -port 7":         "as host:port",

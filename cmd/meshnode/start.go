@@ -156,6 +156,17 @@ func (f *startFlags) made(c *console, script string, args []string) (spec.App, e
 	return app, nil
 }
 
+// changesService reports whether flags give serves or connect to an existing app. Such flags need not be valid on their own:
+// the app may have its port and mode already.
+func changesService(ctx context.Context, client *api.Client, app spec.App) bool {
+	if app.Name == "" || app.Service.IsZero() {
+		return false
+	}
+	have, err := existing(ctx, client, []spec.App{app})
+	_, known := have[app.Name]
+	return err == nil && known
+}
+
 // over is an app that takes the place of the one of its name: what no flag mentions stays as it is there.
 func (f *startFlags) over(ctx context.Context, c *console, client *api.Client, app spec.App, in input) (spec.App, error) {
 	have, err := existing(ctx, client, []spec.App{app})
@@ -267,7 +278,7 @@ func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Clien
 	apps := map[string]spec.App{}
 	for _, script := range in.args {
 		app, err := f.made(c, script, in.after)
-		if err == nil && f.replace {
+		if f.replace && (err == nil || changesService(ctx, client, app)) {
 			app, err = f.over(ctx, c, client, app, input{args: []string{script}, after: in.after})
 		}
 		if err != nil {

@@ -43,7 +43,7 @@ func (f *Flags) Connects() bool { return f.app.Service.Connect != "" }
 // placeholder completes an app that connects to an external program.
 func (c *choices) placeholder() error {
 	if c.run.script != "" || len(c.run.args) > 0 {
-		return errors.New("an app with connect runs no program; remove either connect or the script and its arguments")
+		return errors.New("an app with connect runs no program; remove either connect or the script and its arguments (-connect '' clears connect)")
 	}
 	if c.app.Name == "" {
 		return errors.New("an app with connect has no script to be named after; give it a name")
