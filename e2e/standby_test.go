@@ -123,3 +123,40 @@ func TestConnectFromOpenPortToLoopback(t *testing.T) {
 	}
 	holdInstance(t, n, 5433, "external")
 }
+
+// Many services listen on all addresses unless told otherwise, so a loopback port in the app file does not close them.
+func TestProgramsOwnOpenPortGetsAWarning(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 1)
+	if !l.Spaces() {
+		t.Skip("needs network namespaces")
+	}
+	n := l.Cluster()[0]
+	start := func(name, listen string, flags ...string) string {
+		script := `node -e "require('net').createServer().listen(` + listen + `)"; exit`
+		return n.Must("start", append(flags, "-n", name, "-i", "1", "-mode", "port", "-settle", "0s", script)...).Err
+	}
+	const warning = ": its program listens on all addresses of h1"
+	if said := start("closed", "$PORT, '127.0.0.1'", "-port", "127.0.0.1:5432"); strings.Contains(said, warning) {
+		t.Errorf("start says: %s", said)
+	}
+	if said := start("cache", "$PORT", "-port", "127.0.0.1:11211"); !strings.Contains(said, "cache"+warning) {
+		t.Errorf("start says: %s", said)
+	}
+	start("redis", "6379")
+	awaitOutput(t, n, "redis"+warning+", so port 6379 is open", "status")
+}
+
+// A name can hide that connect leads to the app's own address. One client would then use up the node's descriptors.
+func TestConnectDoesNotLoop(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 1)
+	if !l.Spaces() {
+		t.Skip("needs network namespaces")
+	}
+	n := l.Cluster()[0]
+	n.Must("start", "-settle", "0s", "-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432")
+	n.Must("start", "-detach", "-replace", "-n", "db", "-connect", "LOCALHOST:5432") // the port stays as it is
+	awaitOutput(t, n, "LOCALHOST:5432 leads back to the app's own port", "status")
+}

@@ -24,9 +24,10 @@ func unreachable(ctx context.Context, c *console, client *api.Client, o *outcome
 	}
 	why, everywhere := closedDoors(d, o.Nodes)
 	for _, w := range d.Warnings {
-		if w.Sites || w.Standby {
+		if w.Sites || w.Standby || w.Exposed {
 			c.say("warning: %s; %s", w.What, w.Remedy)
 		}
+		tell = tell && !w.Standby && !w.Exposed // the note would contradict the warning
 	}
 	if len(why) == 0 {
 		if note := reachText(d); tell && note != "" {

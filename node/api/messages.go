@@ -71,6 +71,7 @@ type Warning struct {
 	Remedy  string `json:"remedy"`
 	Sites   bool   `json:"sites,omitempty"`   // it concerns clients of hosts: of the app's, or of all
 	Standby bool   `json:"standby,omitempty"` // all workers of the app are on standby
+	Exposed bool   `json:"exposed,omitempty"` // the app's program opens a service port to the network by itself
 }
 
 // WorkerStandby is the status of a healthy worker that gets no connections because its serves check says no.

@@ -7,21 +7,37 @@ import (
 	"strings"
 
 	"meshnode/node/api"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
 // maxReasons is the number of servers whose reason for a standby one warning quotes.
 const maxReasons = 3
 
-// exposureWarnings name the well-known service ports that this server opens to all addresses.
+// exposureWarnings name the well-known service ports that this server or its workers open to all addresses.
 func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
+	scan := supervisor.NewPortScan(c.sup)
 	for name, app := range scope.In(c.cluster.State()) {
 		for _, e := range app.Exposures(c.o.Settings.AppBind) {
 			out = append(out, api.Warning{App: name, What: e.What, Remedy: e.Remedy})
 		}
+		if port := ownOpenPort(scan, app); port != 0 {
+			out = append(out, api.Warning{App: name, Exposed: true,
+				What:   fmt.Sprintf("%s: its program listens on all addresses of %s, so port %d is open to the network", name, c.cluster.Node, port),
+				Remedy: "set the program's own bind address to 127.0.0.1"})
+		}
 	}
 	return out
+}
+
+// ownOpenPort returns a port on which a service accepts outside clients past the node, or 0.
+func ownOpenPort(scan supervisor.PortScan, app spec.App) uint16 {
+	local := app.LocalService()
+	if !local && len(app.Listen)+len(app.Web.Hosts)+len(app.Web.Paths) > 0 {
+		return 0
+	}
+	return scan.Find(app.Name, func(port uint16, private bool) bool { return local && private || spec.ServicePort(port) })
 }
 
 // standbyWarnings name the apps that have workers on standby and no worker that serves.
@@ -45,8 +61,20 @@ func standbyWarnings(all map[string]api.LocalStatus, apps map[string]spec.App) [
 		if !served && len(reasons) > 0 {
 			out = append(out, api.Warning{App: app, Standby: true,
 				What:   fmt.Sprintf("%s: no instance accepts connections (%s)", app, strings.Join(reasons, "; ")),
-				Remedy: "start or promote an instance, or correct serves or connect"})
+				Remedy: standbyRemedy(apps[app].Service)})
 		}
 	}
 	return out
+}
+
+// standbyRemedy says what to do if no instance serves. A client program without a port asks the default one, where it waits
+// for its own check.
+func standbyRemedy(s spec.Service) string {
+	switch {
+	case s.Serves == "":
+		return "start the program, or correct connect"
+	case !s.ServesURL() && !strings.Contains(s.Serves, "PORT"):
+		return "start or promote an instance, or correct serves: the instance listens on $PORT (in a shell, use single quotes)"
+	}
+	return "start or promote an instance, or correct serves or connect"
 }

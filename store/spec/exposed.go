@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 )
 
 // Exposure is a well-known service port that an app opens to all addresses.
@@ -33,6 +34,21 @@ func (a App) Exposures(bind string) []Exposure {
 	}
 	return out
 }
+
+// LocalService reports whether the app offers a well-known service port, and only on loopback addresses.
+func (a App) LocalService() (known bool) {
+	for _, addr := range Streams(a.Listen) {
+		host, port, _ := net.SplitHostPort(addr)
+		if !loopbackHost(host) {
+			return false
+		}
+		known = known || serviceAt(port) != ""
+	}
+	return known
+}
+
+// ServicePort reports whether a port is the default of a well-known service.
+func ServicePort(port uint16) bool { return serviceAt(strconv.Itoa(int(port))) != "" }
 
 // serviceAt names the service whose default port this is. Ports that web apps often use are left out.
 func serviceAt(port string) string {
