@@ -175,8 +175,10 @@ func databasesAsApps(t *testing.T, d *debianLab) {
 }
 
 func externalDatabases(t *testing.T, d *debianLab) {
+	d.bootSystemd(1)
 	d.startDebianPostgres(1)
-	d.sh(1, "redis-server --bind 127.0.0.1 --requirepass secret --daemonize yes")
+	d.sh(1, "echo requirepass secret >> /etc/redis/redis.conf; systemctl start redis-server || systemctl status redis-server")
+	d.await(1, "systemctl is-active postgresql@15-main redis-server", "active\nactive")
 	d.follow(1)
 	reachable := func() {
 		for host := 1; host <= 3; host++ {
@@ -185,14 +187,16 @@ func externalDatabases(t *testing.T, d *debianLab) {
 	}
 	reachable()
 	d.onlyLocal(5432, 6379)
-	d.sh(1, "pg_ctlcluster 15 main stop")
+	d.sh(1, "systemctl kill -s KILL redis-server; systemctl stop postgresql@15-main")
 	d.await(2, "meshnode status | grep -c 'db: no instance accepts connections'", "1")
-	t.Log(d.sh(1, "meshnode reload db; meshnode describe db; pg_ctlcluster 15 main start")) // the node must not have taken the port
+	t.Log(d.sh(1, "meshnode reload db; meshnode describe db; systemctl start postgresql@15-main")) // the node must not have taken the port
 	reachable()
 	d.sh(1, "meshnode delete db; "+sqlAt(5432, "select 1"))
 }
 
 func postgresFailover(t *testing.T, d *debianLab) {
+	d.bootSystemd(1)
+	d.bootSystemd(2)
 	d.follow(2)
 	d.startShop("")
 	d.onlyLocal(5432, 5433)
@@ -320,4 +324,25 @@ func redisFailover(t *testing.T, d *debianLab) {
 			t.Errorf("writes on h%d: %s", host, got)
 		}
 	}
+}
+
+// After a planned failover both instances call themselves master. Only the one that Sentinel names may get writes.
+func sentinelFailover(t *testing.T, d *debianLab) {
+	const start = "redis-server --port 6380 --requirepass secret --masterauth secret --repl-diskless-sync-delay 0 --daemonize yes"
+	primary := d.Host(1).IP + " 6380"
+	d.sh(1, start)
+	d.sh(2, start+" --replicaof "+primary)
+	d.await(1, "redis-cli -p 6380 info replication | grep -c state=online", "1")
+	for host := 1; host <= 3; host++ {
+		d.write(host, "sentinel.conf", "requirepass secret\nsentinel monitor mymaster "+primary+" 2\nsentinel auth-pass mymaster secret")
+		d.sh(host, "redis-server sentinel.conf --sentinel --daemonize yes")
+	}
+	d.follow(1)
+	d.await(3, "redis-cli set key first", "OK")
+	d.await(3, "redis-cli -p 26379 sentinel failover mymaster", "OK")
+	took := d.await(3, "meshnode describe redis | grep -o 'standby on h.'", "standby on h1")
+	t.Logf("the former primary gets no connections %s after the order; its role is %s",
+		took.Round(time.Millisecond), d.sh(1, "redis-cli -p 6380 role | head -1"))
+	d.sh(1, "for i in $(seq 20); do redis-cli incr count; done")
+	d.await(2, "redis-cli -p 6380 get count", "20")
 }

@@ -27,10 +27,11 @@ type example struct {
 var examplePages = map[string][]example{
 	"services.md": {
 		{[]string{"PostgreSQL as an app", "Redis as an app", "Backups"}, 6, "redis-server", databasesAsApps},
-		{[]string{"A database under systemd"}, 3, "redis-server", externalDatabases},
-		{[]string{"PostgreSQL with a replica"}, 3, "", postgresFailover},
+		{[]string{"A database under systemd"}, 3, "redis-server systemd", externalDatabases},
+		{[]string{"PostgreSQL with a replica"}, 3, "systemd", postgresFailover},
 		{[]string{"Patroni"}, 3, "patroni python3-etcd etcd-server curl", patroniSwitchover},
 		{[]string{"Redis with a replica"}, 3, "redis-server", redisFailover},
+		{[]string{"Redis with Sentinel"}, 3, "redis-server", sentinelFailover},
 	},
 	"scaling.md": {
 		{[]string{"What changes", "Migrate without downtime"}, 3, "nginx openssh-server rsync curl", migration},
@@ -93,6 +94,8 @@ type debianLab struct {
 	dir    string
 	nodes  []*lab.Node
 	blocks []string // the manual's code blocks that have not run yet
+
+	systemd map[int]string // the process IDs of the hosts' systemd
 }
 
 // enterHost is the beginning of every script on a host. "ip netns exec" has made a mount namespace for it.
@@ -113,7 +116,7 @@ func newDebianLab(t testing.TB, hosts int, packages string) *debianLab {
 	if exec.Command("dpkg", append([]string{"-s"}, strings.Fields(packages)...)...).Run() != nil {
 		t.Skip("needs: apt-get install " + packages)
 	}
-	d := &debianLab{t: t, dir: t.TempDir(), Lab: lab.New(t, hosts)}
+	d := &debianLab{t: t, dir: t.TempDir(), Lab: lab.New(t, hosts), systemd: make(map[int]string)}
 	if !d.Spaces() {
 		t.Skip("needs network namespaces")
 	}
@@ -147,6 +150,10 @@ func (d *debianLab) enter(host int) string {
 // try runs a script on a host. Programs that it leaves running end with the lab.
 func (d *debianLab) try(host int, script string) (string, error) {
 	c := d.Host(host).Command("unshare", "--ipc", "bash", "-c", d.enter(host)+script)
+	if pid, ok := d.systemd[host]; ok {
+		c = exec.Command("nsenter", "--target", pid, "--net", "--pid", "--ipc", "--mount",
+			"unshare", "--mount", "bash", "-c", d.enter(host)+script)
+	}
 	c.WaitDelay = time.Second
 	out, err := c.CombinedOutput()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
@@ -204,11 +211,11 @@ func (d *debianLab) follow(blocks int) {
 	}
 }
 
-// startDebianPostgres creates the instance that Debian's package creates, and starts it with the command of its systemd unit.
+// startDebianPostgres creates the instance that Debian's package creates, and starts it: by systemd if the host has one.
 func (d *debianLab) startDebianPostgres(host int) {
 	d.t.Helper()
 	d.sh(host, `pg_createcluster -p 5432 15 main -- --no-sync
-		pg_ctlcluster --skip-systemctl-redirect 15-main start
+		pg_ctlcluster 15-main start
 		runuser -u postgres -- psql -c "alter role postgres password 'secret'" -c 'create database shop'`)
 }
 
