@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"meshnode/node/api"
+	"meshnode/node/bundle"
 	"meshnode/store/spec"
 )
 
@@ -142,7 +143,7 @@ func TestDeployedFromHere(t *testing.T) {
 		if f.apps == nil {
 			f.apps = make(map[string]api.Description)
 		}
-		f.apps[name] = api.Description{From: from, App: spec.App{Name: name, Command: []string{"node", "/@release/" + script}, Dir: "/@release", Care: spec.Care{Bundle: spec.Bundle{Name: strings.Repeat("0", 64), Project: name}}}.WithDefaults()}
+		f.apps[name] = api.Description{From: from, App: spec.App{Name: name, Command: []string{"node", "/@release/" + script}, Dir: "/@release", Care: spec.Care{Bundle: spec.Bundle{Name: bundle.NameOf([]byte(from)).String(), Project: name}}}.WithDefaults()}
 		f.status.Apps = append(f.status.Apps, api.AppStatus{App: name})
 	}
 	deploy := func(want string, args ...string) {

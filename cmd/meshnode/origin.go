@@ -74,34 +74,53 @@ func remoteOf(git string) string {
 	return ""
 }
 
-// maxAsked is among how many apps the one of a folder is looked for (count).
-const maxAsked = 256
-
 // fromHere is the name of the app that was deployed from a folder, with the script if one is named, whatever it is called; without one it is the name that follows from the
 // folder.
 func fromHere(ctx context.Context, c *console, client *api.Client, guess, script string) (string, error) {
 	status, err := client.Status(ctx)
-	if err != nil || len(status.Apps) > maxAsked || slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool { return a.App == guess }) {
+	var names []string
+	for _, a := range status.Apps {
+		names = append(names, a.App)
+	}
+	if err != nil || slices.Contains(names, guess) {
 		return guess, err
 	}
-	origin, found := originOf(c.dir), []string{}
-	for _, a := range status.Apps {
-		d, err := client.Describe(ctx, a.App)
-		if err != nil || d.From != origin { // it may have been deleted since
-			continue
-		}
-		if script == "" || slices.ContainsFunc(d.App.Command, func(word string) bool { return strings.HasSuffix(word, "/"+filepath.Clean(script)) }) {
-			found = append(found, a.App)
-		}
-	}
+	found, err := deployedFrom(ctx, client, names, originOf(c.dir), script)
 	switch {
-	case len(found) == 0:
-		return guess, nil
+	case err != nil || len(found) == 0:
+		return guess, err
 	case len(found) > 1:
 		return "", usagef("%s were deployed from here; say which is meant: -name %s", strings.Join(found, " and "), api.Word(found[0]))
 	}
 	c.say("%s was deployed from here, and is deployed again; for another app beside it: -name", found[0])
 	return found[0], nil
+}
+
+// deployedFrom returns the named apps that were deployed from an origin, and run the script if one is given.
+func deployedFrom(ctx context.Context, client *api.Client, names []string, origin, script string) (found []string, err error) {
+	apps, err := client.Apps(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	isScript := func(word string) bool { return strings.HasSuffix(word, "/"+filepath.Clean(script)) }
+	origins := make(map[string]string) // by bundle, because each question goes to all servers
+	for _, name := range names {
+		app := apps[name]
+		if app.Bundle.IsZero() || script != "" && !slices.ContainsFunc(app.Command, isScript) {
+			continue
+		}
+		if origins[app.Bundle.Name] == "" {
+			d, err := client.Describe(ctx, name)
+			if err != nil && api.CodeOf(err) != api.CodeNotFound { // it may have been deleted since
+				return nil, err
+			}
+			origins[app.Bundle.Name] = d.From
+		}
+		if origins[app.Bundle.Name] == origin {
+			found = append(found, name)
+		}
+	}
+	return found, nil
 }
 
 // refuseOthers keeps apps whose names nobody has given from taking the place of those that run from another folder.

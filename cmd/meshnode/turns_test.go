@@ -41,13 +41,14 @@ func (r *rollouts) progress(_ context.Context, q api.Request, _ api.ProgressQuer
 	return api.Progress{Done: !r.open[q.App]}, nil
 }
 
-func (r *rollouts) client(t *testing.T) *api.Client {
+// clientOfRoutes returns the client of a node that answers only the given routes.
+func clientOfRoutes(t *testing.T, routes ...api.Route) *api.Client {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", filepath.Join(t.TempDir(), "s"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := api.NewServer(api.Options{Routes: []api.Route{api.OpProgress.By(r.progress)}, Access: api.Access{Caller: api.SocketCaller}})
+	server := api.NewServer(api.Options{Routes: routes, Access: api.Access{Caller: api.SocketCaller}})
 	go func() { _ = server.Serve(l) }()
 	client := api.NewClient(func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", l.Addr().String())
@@ -65,7 +66,8 @@ func TestAppsChangeTogether(t *testing.T) {
 		r := &rollouts{together: parallel, looks: map[string]int{}, open: map[string]bool{}, beside: map[string]int{}}
 		var out bytes.Buffer
 		f := &changeFlags{target: &target{}, wait: time.Minute, parallel: parallel}
-		err := f.run(t.Context(), &console{out: &out, errs: &out, poll: time.Millisecond}, r.client(t), apps, change{
+		client := clientOfRoutes(t, api.OpProgress.By(r.progress))
+		err := f.run(t.Context(), &console{out: &out, errs: &out, poll: time.Millisecond}, client, apps, change{
 			do: r.commit, done: func(o outcome) string { return o.App }, independent: func(app string) bool { return app != "new" },
 		})
 		if err != nil || !slices.Equal(r.begun, apps) || !slices.Equal(strings.Fields(out.String()), apps) {

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"testing"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+func TestDeployFindsItsAppAmongMany(t *testing.T) {
+	c := &console{dir: t.TempDir(), out: io.Discard, errs: io.Discard}
+	apps, status := api.Apps{}, api.Status{}
+	for i := range spec.MaxApps {
+		app := spec.App{Name: fmt.Sprint("app", i)}
+		if i == 900 {
+			app.Bundle.Name = originOf(c.dir)
+		} else if i%2 == 0 {
+			app.Bundle.Name = "/elsewhere"
+		}
+		apps[app.Name], status.Apps = app, append(status.Apps, api.AppStatus{App: app.Name})
+	}
+	var described atomic.Int32
+	client := clientOfRoutes(t,
+		api.OpStatus.By(func(context.Context, api.Request, api.None) (api.Status, error) { return status, nil }),
+		api.OpApps.By(func(context.Context, api.Request, api.Scope) (api.Apps, error) { return apps, nil }),
+		api.OpDescribe.By(func(_ context.Context, r api.Request, _ api.None) (api.Description, error) {
+			described.Add(1)
+			return api.Description{App: apps[r.App], From: apps[r.App].Bundle.Name}, nil
+		}))
+	if name, err := fromHere(t.Context(), c, client, "guess", ""); name != "app900" || described.Load() != 2 {
+		t.Errorf("found %q after %d questions about 2 bundles: %v", name, described.Load(), err)
+	}
+}
