@@ -35,7 +35,13 @@ func (f *changeFlags) setParallel(word string) error {
 // isIndependent reports whether an app may change while others do: it neither starts nor moves to other ports, which
 // another app may have to give up first.
 func isIndependent(old, app spec.App) bool {
-	return app.Stopped || old.Name != "" && !old.Stopped && slices.Equal(old.Listen, app.Listen)
+	return app.Stopped || old.Name != "" && !old.Stopped && slices.Equal(old.Listen, app.Listen) && !mayRefuseClients(old)
+}
+
+// mayRefuseClients reports whether an app may hold a port by itself, which is closed while its worker is replaced. A
+// later app that connects at its start would fail then. At a port that the node holds, clients wait instead.
+func mayRefuseClients(app spec.App) bool {
+	return app.Alone() && len(app.Listen)+len(app.Learned) == 0 && !app.Process.Fork && !app.Job()
 }
 
 // milestone is a point that the change of an app passes.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/store/spec"
 )
 
 // rollouts is a node whose rollouts end only once so many have begun, and not at the first look.
@@ -77,6 +78,21 @@ func TestAppsChangeTogether(t *testing.T) {
 			if others >= parallel || others > 0 && (app == "new" || app == "f") {
 				t.Errorf("-parallel %d: %s began beside %d others", parallel, app, others)
 			}
+		}
+	}
+}
+
+func TestProgramThatMayHoldItsPortChangesAlone(t *testing.T) {
+	program := spec.App{Name: "db", Order: spec.OrderStopFirst}
+	balanced, forked, job := program, program, program
+	balanced.Listen, forked.Process.Fork = []string{":5432"}, true
+	job.Restart.Cron, job.Restart.Off = "0 3 * * *", true
+	if isIndependent(program, program) {
+		t.Error("later apps restart while its port is closed")
+	}
+	for i, app := range []spec.App{balanced, forked, job} {
+		if !isIndependent(app, app) {
+			t.Errorf("app %d holds the others up", i)
 		}
 	}
 }
