@@ -98,45 +98,47 @@ func featured(name string) feature {
 
 // publish has an app run as it should be: by a verb with its app file, or where it is deployed with the folder that holds its files.
 func (f feature) publish(w *world, verb string, a app, by *lab.Node, flags ...string) error {
-	dir, argument := w.dir, filepath.Join(w.dir, f.name+".json")
+	dir, file := w.dir, filepath.Join(w.dir, f.name+".json")
+	argument := file
 	if f.ships {
 		dir, verb = filepath.Join(w.dir, f.name), "deploy"
-		argument = dir
+		argument, file = dir, filepath.Join(dir, "ecosystem.config.json")
+		if err := os.WriteFile(filepath.Join(dir, "VERSION"), []byte(a.version), 0o600); err != nil {
+			return err
+		}
 	}
-	if f.settings["connect"] != nil {
-		f.settings["connect"] = w.external
-	}
-	if err := f.write(dir, a); err != nil {
+	if err := writeApps(file, f.keys(w, a)); err != nil {
 		return err
 	}
 	return w.verb(by, verb, append(flags, argument)...)
 }
 
-// write writes the app file into the folder that holds the program.
-func (f feature) write(dir string, a app) error {
+// keys returns the app's entry in an app file.
+func (f feature) keys(w *world, a app) map[string]any {
 	env := map[string]string{"VERSION": a.version}
 	one := map[string]any{"name": f.name, "script": "./witness", "instances": a.workers, "env": env, "secret_env": map[string]string{"SECRET": secret}, "drain_timeout": drain.String(), "kill_timeout": ending.String()}
 	maps.Copy(env, f.env)
 	maps.Copy(one, f.settings)
-	name := f.name + ".json"
-	switch {
-	case f.ships:
-		name = "ecosystem.config.json"
-		if err := os.WriteFile(filepath.Join(dir, "VERSION"), []byte(a.version), 0o600); err != nil {
-			return err
-		}
-	case f.once:
+	if one["connect"] != nil {
+		one["connect"] = w.external
+	}
+	if f.once {
 		delete(one, "instances")
 		one["total"] = a.workers
-		env["NOTES"] = dir
-		fallthrough
-	default:
-		one["cwd"] = dir
+		env["NOTES"] = w.dir
+	}
+	if !f.ships {
+		one["cwd"] = w.dir
 	}
 	maps.DeleteFunc(one, func(_ string, v any) bool { return v == nil })
-	raw, err := json.Marshal(map[string]any{"apps": []any{one}})
+	return one
+}
+
+// writeApps writes an app file.
+func writeApps(path string, apps ...map[string]any) error {
+	raw, err := json.Marshal(map[string]any{"apps": apps})
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, name), raw, 0o600)
+	return os.WriteFile(path, raw, 0o600)
 }

@@ -76,7 +76,7 @@ func (w *world) repeated(f feature, all []beginning) error {
 		first, again := all[i-1].at, all[i].at
 		if again.Truncate(f.every).Equal(first.Truncate(f.every)) && !slices.ContainsFunc(w.past, func(d done) bool {
 			o, _ := named(d.Do)
-			return d.begun.Before(again) && (d.settled.IsZero() || d.settled.After(first.Add(-f.every))) && (d.On == f.name || d.At == f.name || o.away)
+			return d.begun.Before(again) && (d.settled.IsZero() || d.settled.After(first.Add(-f.every))) && (slices.Contains(members(d.On), f.name) || d.At == f.name || o.away)
 		}) && len(w.past) > 0 && w.past[0].begun.Before(first) && !w.unconfirmed(first) {
 			return fmt.Errorf("%s ran twice for one time of its clock: %+v", f.name, all[i-1:i+1])
 		}

@@ -73,9 +73,9 @@ func (s *state) whole() bool { return len(s.are(down)) == 0 && len(s.up()) >= 3 
 // serving are the apps that have workers, in order.
 func (s *state) serving() []string {
 	var out []string
-	for name, a := range s.apps {
-		if home := featured(name).home; !a.stopped && (home == "" || s.servers[home] == up) {
-			out = append(out, name)
+	for _, f := range features() {
+		if a, exists := s.apps[f.name]; exists && !a.stopped && (f.home == "" || s.servers[f.home] == up) {
+			out = append(out, f.name)
 		}
 	}
 	slices.Sort(out)

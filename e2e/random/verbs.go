@@ -16,7 +16,8 @@ func verbs() []operation {
 	return []operation{
 		{name: "reload", often: 4, on: (*state).serving, do: verb("reload"), then: renewed, costs: streamsOf, lasts: true},
 		{name: "restart", often: 1, on: (*state).serving, do: verb("restart"), then: renewed, costs: of, lasts: true},
-		{name: "apply", often: 4, on: (*state).serving, do: applied("apply"), then: next, costs: streamsOf, lasts: true},
+		{name: "apply-several", often: 1, on: groups, do: appliedTogether, then: nextOfEach, costs: streamsOfAny},
+		{name: "apply", often: 3, on: (*state).serving, do: applied("apply"), then: next, costs: streamsOf, lasts: true},
 		{name: "apply-broken", often: 2, on: breakable, do: refused, then: unserved, costs: streamsOf},
 		{name: "try", often: 2, on: shipping, do: tried("promote"), then: next, costs: streamsOf},
 		{name: "try-in-vain", often: 1, on: shipping, do: tried("rollback"), then: unserved, between: next, costs: streamsOf},
@@ -140,7 +141,11 @@ func scalable(s *state) []string {
 
 // having are the apps that serve and whose row is so.
 func having(s *state, is func(feature) bool) []string {
-	return slices.DeleteFunc(s.serving(), func(name string) bool { return !is(featured(name)) })
+	fits := make(map[string]bool)
+	for _, f := range features() {
+		fits[f.name] = is(f)
+	}
+	return slices.DeleteFunc(s.serving(), func(name string) bool { return !fits[name] })
 }
 
 func breakable(s *state) []string {
