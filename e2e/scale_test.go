@@ -120,12 +120,16 @@ func TestAtScaleChanges(t *testing.T) {
 		t.Logf("%d sites: %d processes and %d MiB on a server", size, len(n.Processes()), n.Usage().RSS>>20)
 	}
 	var plans, planCPU, reloads, idle [2][]time.Duration
-	for range 7 {
+	for range 21 {
 		for k, nodes := range clusters {
 			before, other := cpuOfAll(nodes), cpuOfAll(clusters[1-k])
 			timedVerb(t, nodes[0], "reload", longName(0))
 			reloads[k] = append(reloads[k], cpuOfAll(nodes)-before)
 			idle[1-k] = append(idle[1-k], cpuOfAll(clusters[1-k])-other)
+		}
+	}
+	for range 7 { // apart from the reloads, which would pay for collecting the garbage of a plan
+		for k, nodes := range clusters {
 			wall, cpu := timedVerb(t, nodes[0], "plan", files[k])
 			plans[k], planCPU[k] = append(plans[k], wall), append(planCPU[k], cpu)
 		}
@@ -256,7 +260,7 @@ func TestAtScaleDeploys(t *testing.T) {
 		wall, cpu := timedVerb(t, nodes[0], "deploy", dir)
 		disk := diskMB(t, nodes[0].Dir)
 		t.Logf("deploy %d: %v; CPU of the verb %v, of the server %v; the data folder has %d MB",
-			i, wall, cpu, nodes[0].CPU()-before, disk)
+			i, wall, cpu, (nodes[0].CPU() - before).Round(time.Millisecond), disk)
 		if err := answersWith(t, l.Client(true), nodes[0].URL(8080, path(i*4000)), "", text); err != nil {
 			t.Fatal(err)
 		}

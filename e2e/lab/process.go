@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Inner is the process that does the node's work: the child of the one that was started, its keeper, with the same command line; the last one, where a former one
@@ -63,14 +65,12 @@ func (n *Node) CPU() time.Duration {
 	n.lab.t.Helper()
 	var sum time.Duration
 	for _, pid := range []int{n.PID(), n.Inner()} {
-		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			n.lab.t.Fatal(err)
+		// This is the clock of clock_getcpuclockid(3). The times in /proc come in steps of 10 ms.
+		var used unix.Timespec
+		if err := unix.ClockGettime(int32(^pid<<3|2), &used); err != nil || pid == 0 {
+			n.lab.t.Fatalf("read the CPU time of process %d: %v", pid, err)
 		}
-		f := strings.Fields(string(raw[bytes.LastIndexByte(raw, ')')+1:]))
-		user, _ := strconv.Atoi(f[11])
-		system, _ := strconv.Atoi(f[12])
-		sum += time.Duration(user+system) * 10 * time.Millisecond
+		sum += time.Duration(used.Nano()).Round(time.Microsecond)
 	}
 	return sum
 }
