@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Depot keeps chunks on disk, each in a file of its own under its name. What a crash or a bad disk does to one shows when it is read, for its name says what must be
@@ -52,7 +54,9 @@ func (d *Depot) Missing(names []Name) []Name {
 	var out []Name
 	now := time.Now()
 	for _, n := range names {
-		if os.Chtimes(d.path(n), now, now) != nil {
+		var s unix.Stat_t
+		path := d.path(n)
+		if unix.Stat(path, &s) != nil || now.Sub(time.Unix(s.Mtim.Unix())) > touchAfter && os.Chtimes(path, now, now) != nil {
 			out = append(out, n)
 		}
 	}
@@ -152,6 +156,10 @@ func (d *Depot) Open(root Name) (Root, Index, error) {
 
 // fresh is how long a chunk is kept that no bundle has yet: it is on its way here (time since it was last asked for).
 const fresh = time.Hour
+
+// touchAfter is the age from which a chunk counts as new again. A deploy asks for each chunk three times, and setting
+// its time costs a write to the journal.
+const touchAfter = fresh / 6
 
 // Collect removes the chunks that none of the bundles has, and returns how many bytes of the disk that gave back. It removes nothing where one of the bundles cannot
 // be read, for its chunks are not known then.

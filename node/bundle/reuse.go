@@ -111,7 +111,7 @@ func stampOfStat(s *unix.Stat_t) stamp {
 func (d *donor) open(f File, contents string) (fd int, s unix.Stat_t, ok bool) {
 	known := d.ledger[f.Path]
 	// Times in whole seconds cannot tell what was unpacked from a change right after it.
-	if known.Contents != contents || known.Stamp.Changed%int64(time.Second) == 0 {
+	if known.Contents != contents || known.Stamp.coarse() {
 		return -1, s, false
 	}
 	dir, err := d.enter(f.Path)
@@ -148,7 +148,7 @@ func (d *donor) move(f File, contents string, to int, t Target) (stamp, bool) {
 		unix.Renameat(int(d.dir.Fd()), name, to, name) != nil {
 		return stamp{}, false
 	}
-	ok = s.Mode&0o7777 == uint32(f.Mode.Perm()) && s.Mtim.Nano() == f.Modified().UnixNano() || t.settle(fd, f) == nil
+	ok = t.settle(fd, &s, f) == nil
 	lease, _ := unix.FcntlInt(uintptr(fd), unix.F_GETLEASE, 0) // it is broken if a writer has come meanwhile
 	if !ok || lease != unix.F_RDLCK || unix.Fstatat(to, name, &s, unix.AT_SYMLINK_NOFOLLOW) != nil || s.Ino != before.Inode {
 		_ = unix.Unlinkat(to, name, 0) // if it stays, the file cannot be created, and that is reported

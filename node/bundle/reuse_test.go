@@ -149,7 +149,9 @@ func TestCacheSparesUnchangedFiles(t *testing.T) {
 	pack("the node has lost a chunk", later, 5)
 	lost = false
 	changed := statOf(t, dir+"/small").Ctim
-	pack("changed a moment ago", time.Unix(changed.Unix()).Add(settled-1), 5)
+	pack("changed a moment ago", time.Unix(changed.Unix()).Add(settledFine-1), 5)
+	pack("built just before", time.Unix(changed.Unix()).Add(settledFine), 5)
+	pack("after that build", later, 0)
 	overwrite(t, s.Cache)
 	pack("damaged cache", later, segmentsFrom+5)
 }

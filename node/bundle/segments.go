@@ -20,6 +20,8 @@ const (
 	// settled is how old a change must be before it is cached. A file system with coarse times may give the next change
 	// of a younger file the same time.
 	settled = 2 * time.Second
+	// settledFine is the same where times have fractions of a second. A build often ends just before its deploy.
+	settledFine = 10 * clockTick
 )
 
 type segment struct {
@@ -52,7 +54,7 @@ func newSegment(files []File, stamps []stamp, listed time.Time) *segment {
 		if !f.Mode.IsRegular() {
 			continue
 		}
-		if stamps[i].Changed > listed.Add(-settled).UnixNano() {
+		if age := listed.Sub(time.Unix(0, stamps[i].Changed)); age < settledFine || stamps[i].coarse() && age < settled {
 			return s
 		}
 		s.bytes += f.Size

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"meshnode/node/rights"
 )
@@ -19,6 +20,9 @@ type stamp struct {
 	Size    int64
 	Changed int64 // Changed is the ctime, in nanoseconds of Unix time.
 }
+
+// coarse reports whether the file system seems to keep times in whole seconds.
+func (s stamp) coarse() bool { return s.Changed%int64(time.Second) == 0 }
 
 func stampOf(info fs.FileInfo) stamp {
 	s := info.Sys().(*syscall.Stat_t)

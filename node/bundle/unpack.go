@@ -229,24 +229,23 @@ func (w *writer) place(f File, contents string) (stamp, error) {
 			return moved, nil
 		}
 	}
-	fd, err := unix.Openat(dir, path.Base(f.Path), unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+	fd, err := unix.Openat(dir, path.Base(f.Path), unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, uint32(f.Mode.Perm()))
 	if err != nil {
 		return stamp{}, err
 	}
-	file := os.NewFile(uintptr(fd), path.Base(f.Path))
 	var s unix.Stat_t
-	err = errors.Join(w.fill(file, f, contents), w.target.settle(fd, f), unix.Fstat(fd, &s), file.Close())
+	err = errors.Join(w.fill(fd, f, contents), unix.Fstat(fd, &s), w.target.settle(fd, &s, f), unix.Fstat(fd, &s), unix.Close(fd))
 	return stampOfStat(&s), err
 }
 
-func (w *writer) fill(file *os.File, f File, contents string) error {
+func (w *writer) fill(fd int, f File, contents string) error {
 	for i := range w.donors {
-		if w.donors[i].copy(f, contents, int(file.Fd())) {
+		if w.donors[i].copy(f, contents, fd) {
 			w.from.pass(f.Size)
 			return nil
 		}
 	}
-	return w.from.copy(file, f.Size)
+	return w.from.copy(fd, f.Size)
 }
 
 // pieces are the contents of the files of a part.
@@ -264,7 +263,7 @@ func (p *pieces) pass(size int64) {
 	}
 }
 
-func (p *pieces) copy(to *os.File, size int64) error {
+func (p *pieces) copy(to int, size int64) error {
 	for size > 0 {
 		if p.data == nil {
 			data, err := p.d.Get(p.left[0].Name)
@@ -276,26 +275,35 @@ func (p *pieces) copy(to *os.File, size int64) error {
 			}
 			p.data = data
 		}
-		n := min(int64(len(p.data))-p.skip, size)
-		if _, err := to.Write(p.data[p.skip:][:n]); err != nil {
+		n, err := unix.Write(to, p.data[p.skip:min(int64(len(p.data)), p.skip+size)])
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if err != nil {
 			return err
 		}
-		p.pass(n)
-		size -= n
+		p.pass(int64(n))
+		size -= int64(n)
 	}
 	return nil
 }
 
-// settle gives a file what it had beside its contents.
-func (t Target) settle(fd int, f File) error {
-	if t.Owner >= 0 {
+// settle gives a file the owner, the mode and the time that it lacks. Each change costs a write to the journal.
+func (t Target) settle(fd int, has *unix.Stat_t, f File) error {
+	if t.Owner >= 0 && !t.owns(has) {
 		if err := unix.Fchown(fd, t.Owner, t.Group); err != nil {
 			return err
 		}
 	}
-	if err := unix.Fchmod(fd, uint32(f.Mode.Perm())); err != nil {
-		return err
+	if has.Mode&0o7777 != uint32(f.Mode.Perm()) {
+		if err := unix.Fchmod(fd, uint32(f.Mode.Perm())); err != nil {
+			return err
+		}
 	}
-	at := unix.NsecToTimeval(f.Modified().UnixNano())
-	return unix.Futimes(fd, []unix.Timeval{at, at})
+	at := unix.NsecToTimespec(f.Modified().UnixNano())
+	if has.Mtim == at || unix.UtimesNanoAt(fd, "", []unix.Timespec{at, at}, unix.AT_EMPTY_PATH) == nil {
+		return nil
+	}
+	old := unix.NsecToTimeval(at.Nano()) // before Linux 5.8 only the slow way through /proc works
+	return unix.Futimes(fd, []unix.Timeval{old, old})
 }

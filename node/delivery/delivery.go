@@ -116,6 +116,9 @@ func (d *Delivery) follow(ctx context.Context, c *spec.Cluster, work *sync.WaitG
 		inner, cancel := context.WithCancel(ctx)
 		p := &parcel{d: d, app: a, dir: dir, packed: packed, cancel: cancel, state: api.Delivery{Bundle: a.Bundle.Name}}
 		p.state.Ready = !packed && exists(dir)
+		if unpacked := d.parcels[d.folder(a)]; packed && unpacked != nil { // its fetch has checked every chunk
+			p.state.Ready = unpacked.state.Ready && unpacked.state.Total > 0
+		}
 		if d.parcels[dir] = p; !p.state.Ready {
 			work.Go(func() { p.run(inner) })
 		}
