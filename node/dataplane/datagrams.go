@@ -182,7 +182,7 @@ func (s *sharedSockets) bound(k listenKey) (netip.AddrPort, bool) {
 
 // ModeOf is the mode in which an app's workers run.
 func ModeOf(app spec.App) supervisor.Mode {
-	if mode := app.WithDefaults().Mode; mode != spec.ModeAuto {
+	if mode := app.Mode; mode != "" && mode != spec.ModeAuto {
 		return supervisor.Mode(mode)
 	}
 	return supervisor.AutoMode(app.Command)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"meshnode/node/api"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -33,9 +34,17 @@ func keyOf(addr string) (key, host string, port int, ok bool) {
 // syncListeners opens the client addresses of every app that runs, given and learned, whether or not a worker is ready here: a connection
 // waits for one, or goes to a peer. It closes those of apps that do not run. It goes by the configuration of this moment: by an older one an app that was deleted and
 // started again would lose the address that its new workers have just opened.
-func (p *Plane) syncListeners() {
+// It returns that configuration. With the one of its last call it skips the apps that a rollout does not concern.
+func (p *Plane) syncListeners(before *spec.Cluster) *spec.Cluster {
 	c := p.cluster.State()
+	var scope api.Scope
+	if len(p.routes.faults()) == 0 { // else another app may wait for a port that the rollout gives up
+		scope.Apps, scope.Limited = c.OnlyRollouts(before)
+	}
 	for _, l := range p.Proxy.Listeners() {
+		if !scope.Has(l.App) {
+			continue
+		}
 		if app, ok := c.Apps[l.App]; l.App != "" && (!ok || app.Stopped) {
 			p.routes.close(l.App)
 		} else if ok && ModeOf(app) != supervisor.ModeCluster && !wants(c, app, l.Key) && !p.routes.listened(listenKey{l.App, l.Key}) {
@@ -49,9 +58,9 @@ func (p *Plane) syncListeners() {
 	}
 	p.routes.excuse(c)
 	if p.cluster.Draining.Load() {
-		return
+		return c
 	}
-	for _, app := range c.Apps {
+	for _, app := range scope.In(c) {
 		if app.Stopped {
 			continue
 		}
@@ -75,6 +84,7 @@ func (p *Plane) syncListeners() {
 		}
 	}
 	sitePorts{p.routes}.regain(c)
+	return c
 }
 
 // clientsOf are the addresses at which clients connect to an app, but for datagrams.
@@ -110,13 +120,14 @@ func (p *Plane) keepListeners(ctx context.Context) {
 	left := time.NewTimer(leftLimit)
 	defer left.Stop()
 	changes := p.cluster.Store.Watch(ctx)
+	var synced *spec.Cluster
 	for {
 		select {
 		case _, ok := <-changes:
 			if !ok {
 				return
 			}
-			p.syncListeners()
+			synced = p.syncListeners(synced)
 		case <-left.C:
 			if p.cluster.State().ID == "" {
 				left.Reset(leftLimit) // it is not known yet what is wanted
@@ -128,7 +139,7 @@ func (p *Plane) keepListeners(ctx context.Context) {
 			p.Datagrams.Forgo()
 		case <-retry.C:
 			if len(p.routes.faults()) > 0 {
-				p.syncListeners()
+				synced = p.syncListeners(nil)
 			}
 			p.requests.retry()
 			p.giveBack(p.cluster.State(), time.Now())

@@ -62,6 +62,15 @@ func (s *Loads) reported() []namedPicker {
 	return list
 }
 
+// keep uses the list of one configuration for the next, which has the same apps.
+func (s *Loads) keep(before, c *spec.Cluster) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == before {
+		s.of = c
+	}
+}
+
 // forget makes the next record look the pickers up again.
 func (s *Loads) forget() {
 	s.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/armon/go-metrics"
@@ -70,6 +71,8 @@ type Plane struct {
 	Loads      Loads           // Loads are what the servers tell each other of their workers.
 	kept       [2]*keptSockets // listeners of the data path, and sockets that workers share
 	inherits   bool            // a former process has left something
+
+	followed atomic.Pointer[spec.Cluster] // what followApps saw last; nil = it has to look at all apps
 }
 
 // Open opens the data plane with the listening sockets, sessions and workers that a former process of this node has left. To end it, see the methods of its parts
@@ -140,6 +143,9 @@ func (p *Plane) Run(ctx context.Context) {
 // followApps has the pickers and the limits follow what the apps say: it holds from the next connection on.
 func (p *Plane) followApps(ctx context.Context) {
 	for c := range p.cluster.Store.Watch(ctx) {
+		if p.followRollouts(p.followed.Swap(c), c) {
+			continue
+		}
 		limits := make(map[string]proxy.Gate, len(c.Apps)+1)
 		limits[""] = p.sharedGate(c)
 		for name, app := range c.Apps {
@@ -151,6 +157,20 @@ func (p *Plane) followApps(ctx context.Context) {
 		p.Proxy.SetGates(limits)
 		p.requests.follow()
 	}
+}
+
+// followRollouts follows a change without looking at the other apps, and reports whether that was enough.
+func (p *Plane) followRollouts(before, c *spec.Cluster) bool {
+	changed, only := c.OnlyRollouts(before)
+	if !only {
+		return false
+	}
+	for _, name := range changed {
+		p.Balancer.Picker(name).Configure(balanceOf(c.Apps[name], p.cluster.Node))
+		p.Proxy.Steer(name)
+	}
+	p.Loads.keep(before, c)
+	return p.requests.keep(before, c, changed)
 }
 
 // followSettings has the data path follow the settings of the cluster.
@@ -187,6 +207,7 @@ func (p *Plane) CloseShared() error { return p.routes.shared.closeAll() }
 func (p *Plane) Tidy(alive func(app string) bool) {
 	if p.routes.tidy(alive) {
 		p.Loads.forget() // an app of the same name may be back already, with another picker
+		p.followed.Store(nil)
 	}
 }
 
