@@ -8,6 +8,7 @@ import (
 // Actuator is what the loop acts on.
 type Actuator interface {
 	// State returns both sides of the comparison as they are now. ok is false while the configuration is not known yet: then nothing is done.
+	// It may leave apps that are AtRest out of both sides.
 	State() (want []Want, have []Have, ok bool)
 	// Do begins a step and returns at once; its effect shows in a later State.
 	Do(s Step)

@@ -72,6 +72,17 @@ func Plan(want []Want, have []Have) []Step {
 	return steps
 }
 
+// AtRest reports whether the slots of an app are as wanted, and stay so by themselves: the supervisor restarts a worker
+// in its slot and with its release.
+func AtRest(w Want, slots []Have) bool {
+	if w.Stopped {
+		return len(slots) == 0
+	}
+	return len(slots) == w.Workers && !slices.ContainsFunc(slots, func(h Have) bool {
+		return h.Slot >= w.Workers || h.Release != w.Release || h.Replacing != 0 || !h.Ready || h.Ending
+	})
+}
+
 func surplus(w Want, slots []Have) []Step {
 	var steps []Step
 	for _, h := range slots {

@@ -126,3 +126,18 @@ func TestPlansConverge(t *testing.T) {
 		}
 	}
 }
+
+func TestAtRest(t *testing.T) {
+	w, ready := Want{Workers: 1, Release: 2}, Have{Release: 2, Ready: true}
+	if !AtRest(w, []Have{ready}) || !AtRest(Want{Workers: 1, Stopped: true}, nil) {
+		t.Error("an app that is as wanted is not at rest")
+	}
+	for _, slots := range [][]Have{
+		nil, {ready, {Slot: 1}}, {{Release: 2}}, {{Release: 1, Ready: true}}, {{Slot: 1, Release: 2, Ready: true}},
+		{{Release: 2, Ready: true, Replacing: 3}}, {{Release: 2, Ready: true, Ending: true}},
+	} {
+		if AtRest(w, slots) {
+			t.Errorf("%+v is at rest", slots)
+		}
+	}
+}

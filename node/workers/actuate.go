@@ -15,21 +15,43 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 	if c.ID == "" || w.cluster.Draining.Load() {
 		return nil, nil, false
 	}
-	for _, app := range c.Apps {
-		trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
-		app, _ = c.For(app, w.cluster.Node)
-		want = append(want, reconcile.Want{App: app.Name, Workers: w.Wanted(app), Release: app.Release, Stopped: app.Stopped, Trial: trial})
+	resync := w.review.begin(c, w.plane.Supervisor.Status)
+	deleted := false
+	for name := range w.review.apps {
+		app, exists := c.Apps[name]
+		wanted, slots := reconcile.Want{App: name, Stopped: true}, w.slotsOf(name)
+		if exists {
+			wanted = w.wantOf(c, app)
+		}
+		deleted = deleted || !exists
+		if resync && reconcile.AtRest(wanted, slots) && !app.Placement.Once() { // a lease may end at any time
+			delete(w.review.apps, name)
+			continue
+		}
+		want, have = append(want, wanted), append(have, slots...)
 	}
-	for _, s := range w.plane.Supervisor.Status() {
+	if resync || deleted {
+		w.plane.Tidy(func(app string) bool {
+			_, wanted := c.Apps[app]
+			return wanted || slices.ContainsFunc(have, func(h reconcile.Have) bool { return h.App == app })
+		})
+	}
+	return want, have, true
+}
+
+func (w *Workers) wantOf(c *spec.Cluster, app spec.App) reconcile.Want {
+	trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
+	app, _ = c.For(app, w.cluster.Node)
+	return reconcile.Want{App: app.Name, Workers: w.Wanted(app), Release: app.Release, Stopped: app.Stopped, Trial: trial}
+}
+
+func (w *Workers) slotsOf(app string) (have []reconcile.Have) {
+	for _, s := range w.plane.Supervisor.StatusOf(app) {
 		have = append(have, reconcile.Have{App: s.App, Slot: s.Slot, Release: s.Release, Replacing: s.Replacing, Refused: s.Refused, Resting: time.Now().Before(s.RetryAt),
 			Ready:  s.State == supervisor.StateReady && !s.Unproven || s.Done || HasRun(s),
 			Ending: s.Replacing == 0 && !s.Done && (s.State == supervisor.StateDraining || s.State == supervisor.StateStopping || s.State == supervisor.StateStopped)})
 	}
-	w.plane.Tidy(func(app string) bool {
-		_, wanted := c.Apps[app]
-		return wanted || slices.ContainsFunc(have, func(h reconcile.Have) bool { return h.App == app })
-	})
-	return want, have, true
+	return have
 }
 
 // Do implements reconcile.Actuator.

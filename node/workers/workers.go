@@ -38,6 +38,7 @@ type Workers struct {
 	log     hclog.Logger
 	lease   lease
 	ended   endedRuns // only the reconcile loop uses it
+	review  review
 }
 
 // New returns the workers of this server, of which none is started yet.
@@ -51,14 +52,7 @@ func (w *Workers) Run(ctx context.Context) {
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	changed := make(chan struct{}, 1)
-	wait.Go(func() {
-		for range w.cluster.Store.Watch(ctx) {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
-		}
-	})
+	wait.Go(func() { w.pokeLoop(ctx, changed) })
 	loop := reconcile.NewLoop(w, changed, w.plane.Supervisor.Changed(), w.Files.Arrived())
 	for _, run := range []func(context.Context){w.keepLease, w.keepRuns} {
 		wait.Go(func() { run(ctx) })
