@@ -122,9 +122,12 @@ func (n *Node) onConflict(existing, other mesh.Member) {
 
 // followCluster tells gossip the cluster's identity as soon as the configuration has it, and keeps the key that led there.
 func (n *Node) followCluster(ctx context.Context) {
-	known := ""
+	known, reported := "", uint64(0)
 	for c := range n.cluster.Store.Watch(ctx) {
-		n.reportSoon() // the leader waits for word that this server has the configuration
+		if c.ID != known || c.Index >= reported+reportAfter {
+			reported = c.Index
+			n.reportSoon() // the leader waits for word that this server has the configuration
+		}
 		if c.ID != "" && c.ID != known {
 			known = c.ID
 			n.cluster.Gossip.SetCluster(known)

@@ -14,6 +14,10 @@ const reportEvery = 50 * time.Millisecond
 // reportAlone is how often where no peer wants each, and this node has nothing to place.
 const reportAlone = 500 * time.Millisecond
 
+// reportAfter is after how many commits a record is made at once. A record costs every server time for each app, and
+// the leader accepts a server that is 64 commits behind.
+const reportAfter = 16
+
 // restAfter is for how long there is nothing to place before this node rests, and peers tell it less.
 const restAfter = 5 * time.Second
 

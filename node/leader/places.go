@@ -59,8 +59,8 @@ func (p *placer) round(ctx context.Context) bool {
 	c := p.store.State()
 	busy := make(map[string]int)
 	var apps []spec.App
-	for _, name := range slices.Sorted(maps.Keys(c.Apps)) {
-		if app := c.Apps[name]; app.Placement.Total > 0 || len(app.Placed) > 0 {
+	for _, app := range c.Apps {
+		if app.Placement.Total > 0 || len(app.Placed) > 0 {
 			apps = append(apps, app)
 			for node, k := range app.Placed {
 				busy[node] += k
@@ -70,6 +70,7 @@ func (p *placer) round(ctx context.Context) bool {
 	if len(apps) == 0 || p.l.cluster.Members() == nil || p.l.cluster.Draining.Load() {
 		return len(apps) > 0
 	}
+	slices.SortFunc(apps, func(a, b spec.App) int { return strings.Compare(a.Name, b.Name) })
 	for _, app := range apps {
 		placed, ok := p.places(ctx, app, busy)
 		if !ok || maps.Equal(placed, app.Placed) {

@@ -201,13 +201,16 @@ func encodeFrame(kind byte, content any, limit int) ([]byte, error) {
 }
 
 func frameOf(kind, version byte, body []byte, limit int) ([]byte, error) {
-	if len(body)+headerBytes > limit {
-		return nil, fmt.Errorf("%d bytes, at most %d are allowed: %w", len(body)+headerBytes, limit, ErrTooLarge)
+	return fillHeader(kind, version, append(make([]byte, headerBytes, headerBytes+len(body)), body...), limit)
+}
+
+// fillHeader completes a frame whose body follows headerBytes zeros.
+func fillHeader(kind, version byte, b []byte, limit int) ([]byte, error) {
+	if len(b) > limit {
+		return nil, fmt.Errorf("%d bytes, at most %d are allowed: %w", len(b), limit, ErrTooLarge)
 	}
-	b := make([]byte, headerBytes, headerBytes+len(body))
 	b[0], b[1] = kind, version
-	binary.BigEndian.PutUint32(b[2:], uint32(len(body)))
-	b = append(b, body...)
+	binary.BigEndian.PutUint32(b[2:], uint32(len(b)-headerBytes))
 	binary.BigEndian.PutUint32(b[6:], checksum(b))
 	return b, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"meshnode/store/spec"
 )
@@ -13,20 +14,21 @@ import (
 // StateEncoder encodes one state of a machine after the other, to the same bytes as EncodeState. It encodes only the
 // apps that have changed. The zero value is ready for one goroutine.
 type StateEncoder struct {
-	apps map[string]*encodedApp
-	body []byte
+	apps  []*encodedApp // sorted by name
+	frame []byte
 }
 
 // encodedApp is an app and its history as members of JSON objects. A command that changes either of them changes
 // App.Modified or App.Ran.
 type encodedApp struct {
+	name         string
 	modified     uint64
 	ran          spec.Ran
 	app, history []byte
 	version      byte
 }
 
-// Encode returns the bytes of c. It fails with ErrTooLarge.
+// Encode returns the bytes of c, which are valid until the next call. It fails with ErrTooLarge.
 func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 	if err := e.update(c); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -38,42 +40,55 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	needs := versionOfState(&rest)
-	var apps, histories [][]byte
-	for _, name := range slices.Sorted(maps.Keys(e.apps)) {
-		one := e.apps[name]
+	var histories [][]byte
+	apps := make([][]byte, 0, len(e.apps))
+	for _, one := range e.apps {
 		apps, needs = append(apps, one.app), max(needs, one.version)
 		if one.history != nil {
 			histories = append(histories, one.history)
 		}
 	}
 	before, after, _ := bytes.Cut(text, []byte(`,"apps":null`))
-	e.body = appendObject(append(e.body[:0], before...), "apps", apps)
+	e.frame = append(e.frame[:0], make([]byte, headerBytes)...)
+	e.frame = appendObject(append(e.frame, before...), "apps", apps)
 	if len(histories) > 0 {
-		e.body = appendObject(e.body, "history", histories)
+		e.frame = appendObject(e.frame, "history", histories)
 	}
-	e.body = append(e.body, after...)
-	return frameOf(kindState, needs, e.body, MaxStateBytes)
+	e.frame = append(e.frame, after...)
+	return fillHeader(kindState, needs, e.frame, MaxStateBytes)
 }
 
+// update drops the apps that are out of date, and encodes the apps that are missing then.
 func (e *StateEncoder) update(c *spec.Cluster) error {
-	next := make(map[string]*encodedApp, len(c.Apps))
-	for name, app := range c.Apps {
-		one := e.apps[name]
-		if one == nil || one.modified != app.Modified || one.ran != app.Ran {
-			var err error
-			if one, err = encodeApp(c, name); err != nil {
-				return err
-			}
+	var changed []string
+	e.apps = slices.DeleteFunc(e.apps, func(one *encodedApp) bool {
+		now := c.Apps[one.name].Standing
+		stale := now.Modified != one.modified || now.Ran != one.ran
+		if stale && now.Modified != 0 {
+			changed = append(changed, one.name)
 		}
-		next[name] = one
+		return stale
+	})
+	if len(e.apps)+len(changed) < len(c.Apps) { // some are new
+		changed = slices.Collect(maps.Keys(c.Apps))
 	}
-	e.apps = next
+	for _, name := range changed {
+		i, found := slices.BinarySearchFunc(e.apps, name, func(one *encodedApp, name string) int { return strings.Compare(one.name, name) })
+		if found {
+			continue
+		}
+		one, err := encodeApp(c, name)
+		if err != nil {
+			return err
+		}
+		e.apps = slices.Insert(e.apps, i, one)
+	}
 	return nil
 }
 
 func encodeApp(c *spec.Cluster, name string) (one *encodedApp, err error) {
 	app := c.Apps[name]
-	one = &encodedApp{modified: app.Modified, ran: app.Ran, version: versionOfApp(app)}
+	one = &encodedApp{name: name, modified: app.Modified, ran: app.Ran, version: versionOfApp(app)}
 	if one.app, err = member(name, app); err != nil {
 		return nil, err
 	}
