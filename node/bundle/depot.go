@@ -52,11 +52,17 @@ func (d *Depot) path(n Name) string {
 // Missing returns those of the chunks that are not there. Those that are count as new again, so that they are not collected before somebody needs them.
 func (d *Depot) Missing(names []Name) []Name {
 	var out []Name
+	dir, err := unix.Open(d.dir, unix.O_PATH|unix.O_CLOEXEC, 0) // short paths are quicker to look up
+	if err != nil {
+		return names
+	}
+	defer unix.Close(dir)
 	now := time.Now()
 	for _, n := range names {
 		var s unix.Stat_t
 		path := d.path(n)
-		if unix.Stat(path, &s) != nil || now.Sub(time.Unix(s.Mtim.Unix())) > touchAfter && os.Chtimes(path, now, now) != nil {
+		if unix.Fstatat(dir, path[len(d.dir)+1:], &s, 0) != nil ||
+			now.Sub(time.Unix(s.Mtim.Unix())) > touchAfter && os.Chtimes(path, now, now) != nil {
 			out = append(out, n)
 		}
 	}
@@ -136,6 +142,9 @@ func (d *Depot) Open(root Name) (Root, Index, error) {
 	if missing := d.Missing(r.Index); len(missing) > 0 {
 		return r, Index{}, &MissingError{Names: missing}
 	}
+	if last := d.last.Load(); last != nil && last.root == root {
+		return r, last.index, nil
+	}
 	var all []byte
 	for _, n := range r.Index {
 		part, err := d.Get(n)
@@ -143,9 +152,6 @@ func (d *Depot) Open(root Name) (Root, Index, error) {
 			return r, Index{}, err
 		}
 		all = append(all, part...)
-	}
-	if last := d.last.Load(); last != nil && last.root == root {
-		return r, last.index, nil
 	}
 	x, err := parseIndex(all, r)
 	if err == nil && d.last.Swap(&parsed{root, x}) == nil {
