@@ -98,11 +98,11 @@ func featured(name string) feature {
 
 // publish has an app run as it should be: by a verb with its app file, or where it is deployed with the folder that holds its files.
 func (f feature) publish(w *world, verb string, a app, by *lab.Node, flags ...string) error {
-	dir, file := w.dir, filepath.Join(w.dir, f.name+".json")
+	file := filepath.Join(w.dir, f.name+".json")
 	argument := file
 	if f.ships {
-		dir, verb = filepath.Join(w.dir, f.name), "deploy"
-		argument, file = dir, filepath.Join(dir, "ecosystem.config.json")
+		dir := filepath.Join(w.dir, f.name)
+		verb, argument, file = "deploy", dir, filepath.Join(dir, "ecosystem.config.json")
 		if err := os.WriteFile(filepath.Join(dir, "VERSION"), []byte(a.version), 0o600); err != nil {
 			return err
 		}
