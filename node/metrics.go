@@ -21,7 +21,7 @@ func (n *Node) collect() error {
 		telemetry.Total("log_lines_lost_total", "Lines of worker output that were not stored or not passed on.", func() float64 { return float64(n.plane.Supervisor.Logs().Lost()) }),
 		telemetry.Total("admissions_total", "Servers that this node has given the cluster key.", func() float64 { return float64(n.joiner.Door.Stats().Admitted) }),
 		telemetry.Gauge("admissions_waiting", "Servers that ask this node to be let in.", func() float64 { return float64(n.joiner.Door.Stats().Places) }),
-		telemetry.Total("admissions_refused_total", "Servers that found no place to wait for their admission.", func() float64 { return float64(n.joiner.Door.Stats().Refused) }),
+		telemetry.Total("admissions_refused_total", "Servers refused because too many were awaiting admission.", func() float64 { return float64(n.joiner.Door.Stats().Refused) }),
 		telemetry.Gauge("certificates_missing", "Hosts of apps that have no certificate.", func() float64 { return float64(n.certs.Missing()) }),
 		telemetry.Gauge("certificates_expiry_timestamp_seconds", "When the first of the certificates that this node serves expires, in Unix time; 0 = it has none.", n.firstExpiry),
 		telemetry.Gauge("addresses_held", "Floating addresses that this server holds.", func() float64 { return float64(n.addresses.Held()) }),

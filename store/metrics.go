@@ -11,7 +11,7 @@ const (
 	metricApply       = "apply"            // time of a proposal, from asking to the answer
 	metricRefused     = "refused_busy"     // proposals over the limit
 	metricStreams     = "refused_streams"  // streams over the limit
-	metricFalse       = "refused_messages" // messages of peers in the name of another, or of servers that may say nothing
+	metricFalse       = "refused_messages" // messages of peers under a false name, or from expelled servers
 	metricIndex       = "index"            // last index published
 	metricLeader      = "leader"           // 1 while this server leads
 	metricKeepFailure = "keep_failed"      // copies of the configuration that could not be written

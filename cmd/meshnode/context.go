@@ -158,11 +158,11 @@ func (f *contextFlags) certificate(c *console) (string, error) {
 
 // keptContext is what is kept to reach a cluster from elsewhere.
 type keptContext struct {
-	Context   string    `json:"context"`
+	Context   string    `json:"context"` // name of the context
 	Addresses []string  `json:"addresses"`
-	Operator  string    `json:"operator"` // of whom the certificate is
+	Operator  string    `json:"operator"` // the certificate's operator
 	Role      string    `json:"role"`
-	Expires   time.Time `json:"expires,omitzero"` // the certificate; left out where it cannot be read
+	Expires   time.Time `json:"expires,omitzero"` // the certificate's expiry; missing if it is unreadable
 	Expired   bool      `json:"expired"`
 	InUse     bool      `json:"in_use"`
 }

@@ -24,8 +24,8 @@ func jlistVerb() verb {
 // pm2Worker is a worker as scripts of PM2's users read it.
 type pm2Worker struct {
 	api.WorkerStatus
-	Name  string   `json:"name"`
-	PMID  uint64   `json:"pm_id"` // what verbs take
+	Name  string   `json:"name"`  // name of the app
+	PMID  uint64   `json:"pm_id"` // the app's id, which verbs accept
 	Monit pm2Monit `json:"monit"`
 	Env   pm2Env   `json:"pm2_env"`
 }

@@ -34,7 +34,7 @@ func leaveVerb() verb {
 
 // left is the answer of leave -json.
 type left struct {
-	Left    bool `json:"left"`
+	Left    bool `json:"left"`    // this server has left
 	Stopped bool `json:"stopped"` // the node has ended
 }
 

@@ -68,7 +68,7 @@ type saved struct {
 	Cluster string `json:"cluster"`
 	Index   uint64 `json:"index"`
 	Current bool   `json:"current"` // a majority agreed on it; false = the last that this server knows of
-	Bytes   int    `json:"bytes"`
+	Bytes   int    `json:"bytes"`   // size of the file
 }
 
 func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client, path string) error {
@@ -145,7 +145,7 @@ func loadSnapshot(path string) (*spec.Cluster, os.FileInfo, error) {
 // inspected is the answer of snapshot inspect -json.
 type inspected struct {
 	File     string            `json:"file"`
-	Written  time.Time         `json:"written"` // the file, by its own time
+	Written  time.Time         `json:"written"` // the file's modification time
 	Cluster  string            `json:"cluster"`
 	Index    uint64            `json:"index"`
 	Apps     []inspectedApp    `json:"apps"`
@@ -156,8 +156,8 @@ type inspected struct {
 type inspectedApp struct {
 	App     string    `json:"app"`
 	Release uint64    `json:"release"`
-	Since   time.Time `json:"since,omitzero"`
-	Workers int       `json:"workers"` // per node; 0 = one per core
+	Since   time.Time `json:"since,omitzero"` // when the release was proposed
+	Workers int       `json:"workers"`        // per node; 0 = one per core
 	Listen  []string  `json:"listen"`
 	Stopped bool      `json:"stopped"`
 	Former  int       `json:"former"` // releases in its history (count)

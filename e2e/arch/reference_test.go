@@ -356,8 +356,8 @@ var kindSaid = regexp.MustCompile(`^(counter|gauge)(: |, )`)
 
 // unsaid are those whose comment is that of their group, or says less than people need.
 var unsaid = map[string]string{
-	"quorum_changes":  "changes of who votes that the leader made",
-	"quorum_failed":   "changes of who votes that failed",
+	"quorum_changes":  "voter changes that the leader made",
+	"quorum_failed":   "voter changes that failed",
 	"mesh_members":    "servers, by label `status`: alive, suspect, failed or left",
 	"mesh_refused":    "what gossip refused, by label `reason`",
 	"mux_refused":     "streams of the peer port closed before they were given to a listener, by label `reason`",

@@ -9,11 +9,11 @@ const (
 
 // AddressStatus is one floating address of the cluster.
 type AddressStatus struct {
-	Address   string `json:"address"`
+	Address   string `json:"address"`   // the IP address
 	State     string `json:"state"`     // owned, foreign or vacant
 	Node      string `json:"node"`      // the owner; empty if there is none, or if it does not answer
-	Interface string `json:"interface"` // on the owner
-	MAC       string `json:"mac"`       // of the owner or the foreign machine
+	Interface string `json:"interface"` // the owner's network interface
+	MAC       string `json:"mac"`       // the owner's or the foreign machine's hardware address
 }
 
 // LocalAddress is what one server knows of a floating address.

@@ -10,9 +10,9 @@ type Admission struct {
 	Node    string    `json:"node"`
 	ID      string    `json:"id"`
 	Addr    string    `json:"addr"`    // the address that it asks from
-	Version string    `json:"version"` // of its binary
-	Since   time.Time `json:"since"`
-	Via     string    `json:"via"` // the node that it asks
+	Version string    `json:"version"` // release of meshnode that it runs
+	Since   time.Time `json:"since"`   // when it first asked
+	Via     string    `json:"via"`     // the node that it asks
 }
 
 // AdmitOrder is how nodes tell each other what the operator has typed.
@@ -56,8 +56,8 @@ type TokenRequest struct {
 type Token struct {
 	ID      string    `json:"id"` // the beginning of the hash of its secret
 	Expires time.Time `json:"expires"`
-	Uses    int       `json:"uses"`    // servers that it still lets in
-	Expired bool      `json:"expired"` // by the clock of the node that answers
+	Uses    int       `json:"uses"`    // servers that it can still admit
+	Expired bool      `json:"expired"` // by the answering node's clock
 }
 
 // NewToken is a token that was just made.

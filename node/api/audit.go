@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// AuditEntry is one change that somebody asked a node for, whatever came of it. Values of variables are never in it.
+// AuditEntry is one requested change, whatever its outcome. Values of variables are never in it.
 type AuditEntry struct {
 	Time    time.Time         `json:"time"`
-	Node    string            `json:"node"` // the one that was asked
+	Node    string            `json:"node"` // the node that was asked
 	Caller  Caller            `json:"caller"`
 	Route   string            `json:"route"` // method and path, such as "POST /v1/apps/{app}/scale"
 	What    string            `json:"what"`  // the same in a word, such as "scale"
@@ -26,8 +26,8 @@ type AuditEntry struct {
 	Outcome string            `json:"outcome"`            // OutcomeOK, or the code of the error
 	Message string            `json:"message,omitempty"`  // the error
 	Index   uint64            `json:"index,omitempty"`    // configuration index of the change
-	Release uint64            `json:"release,omitempty"`  // release that holds since
-	LeftOut uint64            `json:"left_out,omitempty"` // refusals of the same kind before this one that have no entry of their own
+	Release uint64            `json:"release,omitempty"`  // the resulting release
+	LeftOut uint64            `json:"left_out,omitempty"` // earlier refusals of the same kind without their own entry
 }
 
 // OutcomeOK is the outcome of a change that was made.

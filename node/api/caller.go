@@ -25,12 +25,12 @@ const (
 	RoleViewer = "viewer" // looks
 )
 
-// Caller is who makes a request. A peer's name and identity stand in Certificate and Serial; without a cluster key they are what it says of itself.
+// Caller is the origin of a request. A peer's name and identity stand in Certificate and Serial; without a cluster key they are what it says of itself.
 type Caller struct {
 	Via         string `json:"via"`                   // one of the above; empty = a way that nobody has described, which gets nothing
 	UID         int    `json:"uid"`                   // number of the user at the socket, as the kernel says; -1 = there is none
 	User        string `json:"user,omitempty"`        // name of that user, where the server has one
-	Login       string `json:"login,omitempty"`       // as whom that user has logged in, where the kernel remembers another: whoever is behind sudo
+	Login       string `json:"login,omitempty"`       // the login user behind sudo, if different
 	PID         int    `json:"pid,omitempty"`         // process at the socket
 	Certificate string `json:"certificate,omitempty"` // name in the certificate
 	Role        string `json:"role,omitempty"`        // role in that certificate

@@ -11,15 +11,15 @@ const (
 	CertificateACME     = "acme"     // CertificateACME: the cluster has ordered it, and renews it.
 )
 
-// Certificate is one that clients of sites are shown, or would be.
+// Certificate is a site's certificate, issued or pending.
 type Certificate struct {
 	Name    string    `json:"name"`             // its first host
-	Hosts   []string  `json:"hosts"`            // all that it is for
+	Hosts   []string  `json:"hosts"`            // all hosts that it covers
 	Source  string    `json:"source"`           // CertificateImported or CertificateACME
 	Issuer  string    `json:"issuer"`           // the CA's name
-	Expires time.Time `json:"expires,omitzero"` // from then on browsers refuse it; missing = there is none yet
-	Expired bool      `json:"expired"`          // by the clock of the node that answers
-	Error   string    `json:"error"`            // why there is none, or why it was not renewed; empty = all is well
+	Expires time.Time `json:"expires,omitzero"` // when it expires; nil = not issued yet
+	Expired bool      `json:"expired"`          // by the answering node's clock
+	Error   string    `json:"error"`            // why it is missing or was not renewed; empty otherwise
 }
 
 // CertificateRequest brings a certificate.

@@ -6,16 +6,16 @@ import (
 	"meshnode/store/spec"
 )
 
-// Description is everything there is to say about one app.
+// Description is the full state of one app.
 type Description struct {
-	App       spec.App      `json:"app"`
+	App       spec.App      `json:"app"` // the app's configuration
 	Status    AppStatus     `json:"status"`
 	Nodes     []NodeWorkers `json:"nodes"`             // sorted by node
-	Refused   *Refusal      `json:"refused,omitempty"` // of the newest release, if that is not the present one
-	Exits     []Exit        `json:"exits"`             // the last ones over all nodes, newest first
+	Refused   *Refusal      `json:"refused,omitempty"` // the newest release's refusal, if it was refused
+	Exits     []Exit        `json:"exits"`             // recent exits on all nodes, newest first
 	Listeners []Listener    `json:"listeners"`         // sorted by node, then address
 	Warnings  []Warning     `json:"warnings,omitempty"`
-	From      string        `json:"from,omitempty"`  // the repository or folder that it was deployed from; empty where that is not known
+	From      string        `json:"from,omitempty"`  // the repository or folder that it was deployed from, if known
 	Start     bool          `json:"start,omitempty"` // it runs what the project's package.json starts
 }
 
@@ -35,17 +35,17 @@ type NodeWorkers struct {
 	Node     string         `json:"node"`
 	Progress NodeProgress   `json:"progress"`
 	Workers  []WorkerStatus `json:"workers"`
-	Clients  ClientCounts   `json:"clients"`
+	Clients  ClientCounts   `json:"clients"` // open and refused connections
 }
 
 // ClientCounts are the connections of an app that came in by one node, and connections that were refused before any worker was asked to serve them.
 type ClientCounts struct {
-	Open            int    `json:"open"`              // whoever serves them
+	Open            int    `json:"open"`              // open connections, wherever they are served
 	Clients         int    `json:"clients"`           // client addresses that are counted now
 	OverLimit       uint64 `json:"over_limit"`        // refused because of the limit on connections
-	OverClientLimit uint64 `json:"over_client_limit"` // refused because of the limit on one client's
+	OverClientLimit uint64 `json:"over_client_limit"` // refused because of the limit per client
 	BadHeader       uint64 `json:"bad_header"`        // refused without a valid PROXY protocol header
-	Untrusted       uint64 `json:"untrusted"`         // refused because a header is not believed from there
+	Untrusted       uint64 `json:"untrusted"`         // refused because the address is no trusted proxy
 }
 
 // Exit is one end of a worker's process.
@@ -58,7 +58,7 @@ type Exit struct {
 	Code    int       `json:"code"`   // exit code; -1 when a signal ended it
 	Signal  string    `json:"signal"` // name such as "SIGKILL", else empty
 	Reason  string    `json:"reason"` // why, as meshnode sees it: "asked to stop", "not ready within 30s"
-	Failed  bool      `json:"failed"` // it was not told to end, and it had not done its work
+	Failed  bool      `json:"failed"` // it ended unasked, without finishing its work
 }
 
 // Listener is one client address of an app on one node.
@@ -70,7 +70,7 @@ type Listener struct {
 	Error   string `json:"error"` // why it failed, else empty
 	Learned bool   `json:"learned"`
 	Key     string `json:"key,omitempty"`  // the name under which workers listen on it
-	Held    bool   `json:"held,omitempty"` // a worker does
+	Held    bool   `json:"held,omitempty"` // a worker listens on it
 }
 
 // States of Listener.

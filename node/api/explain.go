@@ -26,10 +26,10 @@ type Explanation struct {
 	App    string       `json:"app"`
 	Node   string       `json:"node"`
 	Policy string       `json:"policy"`
-	Next   Decision     `json:"next"`           // as it would be now; nothing is claimed
-	Last   []Decision   `json:"last"`           // the newest first
-	Direct int          `json:"direct"`         // open connections that workers accepted by themselves: nothing was decided about them
-	Hung   []HungWorker `json:"hung,omitempty"` // workers here that are asked only where no other worker can be
+	Next   Decision     `json:"next"`           // the decision for a connection that arrived now
+	Last   []Decision   `json:"last"`           // recent decisions, newest first
+	Direct int          `json:"direct"`         // open connections that workers accepted directly, without a decision
+	Hung   []HungWorker `json:"hung,omitempty"` // local workers that get connections only as a last resort
 }
 
 // HungWorker is a worker that accepts no connections, though some wait.
@@ -48,14 +48,14 @@ type Decision struct {
 	Policy     string      `json:"policy"`
 	Kind       string      `json:"kind"`   // PlacedHere, PlacedThere or PlacedNowhere
 	Target     string      `json:"target"` // worker or node
-	Why        string      `json:"why"`    // one of a few words that stay the same
+	Why        string      `json:"why"`    // a stable keyword for the reason
 	Reason     string      `json:"reason"` // the same as a sentence
 	Median     float64     `json:"median_seconds"`
 	Hop        float64     `json:"hop_seconds"`
 	Margin     float64     `json:"margin_seconds"`
 	ZoneMargin float64     `json:"zone_margin_seconds"`
 	Waiting    int         `json:"waiting"`
-	Peers      int         `json:"peers"` // that serve the app and are heard
+	Peers      int         `json:"peers"` // reporting peers that serve the app
 	Considered []Candidate `json:"considered"`
 }
 
@@ -78,10 +78,10 @@ type Candidate struct {
 	Long     float64 `json:"long"`
 	Free     int     `json:"free"` // places until max_connections; -1 = no limit
 	Service  float64 `json:"service_seconds"`
-	Expected float64 `json:"expected_seconds"` // wait and service there; what least_load compares, and the way
-	Score    float64 `json:"score"`            // Score is what the other policies compare: the least has the connection
+	Expected float64 `json:"expected_seconds"` // expected wait, service and hop, which least_load compares
+	Score    float64 `json:"score"`            // what the other policies compare; the lowest wins
 	Age      float64 `json:"report_age_seconds"`
-	Ejected  float64 `json:"ejected_seconds,omitempty"` // for how long from now
+	Ejected  float64 `json:"ejected_seconds,omitempty"` // remaining time of its ejection
 }
 
 func (ExplainQuery) from(r Request) (ExplainQuery, error) {

@@ -4,10 +4,10 @@ import "context"
 
 // Rotation is what came of replacing the key.
 type Rotation struct {
-	Key   string   `json:"key"`   // fingerprint of the new one
-	Nodes []string `json:"nodes"` // that have it
-	Left  []string `json:"left"`  // that were down and left out; they have to be admitted again
-	// Operators had certificates of the former key, which count no more.
+	Key   string   `json:"key"`   // fingerprint of the new key
+	Nodes []string `json:"nodes"` // servers that have it
+	Left  []string `json:"left"`  // servers that were down and must be admitted again
+	// Operators are the operators whose certificates ended with the former key.
 	Operators []string `json:"operators"`
 }
 

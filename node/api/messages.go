@@ -12,7 +12,7 @@ type Status struct {
 	Apps     []AppStatus    `json:"apps"`     // sorted by app
 	Warnings []Warning      `json:"warnings"` // what the operator should act on
 
-	Settings  map[string]string `json:"settings"`            // of the cluster, defaults included
+	Settings  map[string]string `json:"settings"`            // the cluster's settings, defaults included
 	Addresses []AddressStatus   `json:"addresses,omitempty"` // the floating addresses
 }
 
@@ -43,24 +43,24 @@ type Standing struct {
 
 // Trusted says since when a server has the cluster key, and how it got it: "key" (it was given to it), "code" or "token".
 type Trusted struct {
-	Since time.Time `json:"since"`
+	Since time.Time `json:"since"` // when it got the key
 	By    string    `json:"by"`
 }
 
 // AppStatus is one app over the whole cluster.
 type AppStatus struct {
 	App         string   `json:"app"`
-	ID          uint64   `json:"id"` // of the app for as long as it is there; verbs take it in the place of the name
+	ID          uint64   `json:"id"` // stable while the app exists; verbs accept it instead of the name
 	Namespace   string   `json:"namespace"`
 	Release     uint64   `json:"release"`
 	Listen      []string `json:"listen"`  // client addresses, given and learned
 	Workers     int      `json:"workers"` // wanted, over all nodes
 	Ready       int      `json:"ready"`   // ready now, over all nodes
-	Ended       int      `json:"ended"`   // have done their work and ended, over all nodes: jobs between two times of the clock
+	Ended       int      `json:"ended"`   // finished workers on all nodes, such as jobs between runs
 	Restarts    uint64   `json:"restarts"`
 	Connections int      `json:"connections"`
 	Stopped     bool     `json:"stopped"`               // the operator stopped it
-	Environment string   `json:"environment,omitempty"` // of the app file that it was started with: production for env_production
+	Environment string   `json:"environment,omitempty"` // the selected environment: production for env_production
 	Rollout     *Rollout `json:"rollout,omitempty"`     // nil = all nodes have the release
 }
 
@@ -69,7 +69,7 @@ type Warning struct {
 	App     string `json:"app,omitempty"` // the app it concerns, if it is one
 	What    string `json:"what"`
 	Remedy  string `json:"remedy"`
-	Sites   bool   `json:"sites,omitempty"`   // it concerns clients of hosts: of the app's, or of all
+	Sites   bool   `json:"sites,omitempty"`   // it concerns the app's hosts, or all hosts
 	Standby bool   `json:"standby,omitempty"` // all workers of the app are on standby
 	Exposed bool   `json:"exposed,omitempty"` // the app's program opens a service port to the network by itself
 }
@@ -80,7 +80,7 @@ const WorkerStandby = "standby"
 // WorkerStatus is one worker: the shape scripts read from list -json.
 type WorkerStatus struct {
 	App         string  `json:"app"`
-	ID          uint64  `json:"id"` // of the app, as in AppStatus
+	ID          uint64  `json:"id"` // the app's id
 	Namespace   string  `json:"namespace"`
 	Worker      string  `json:"worker"` // its slot on its node, from "0"
 	Node        string  `json:"node"`
@@ -90,8 +90,8 @@ type WorkerStatus struct {
 	Release     uint64  `json:"release"`
 	Restarts    uint64  `json:"restarts"`
 	CPU         float64 `json:"cpu_percent"`  // 100 = one core
-	Memory      uint64  `json:"memory_bytes"` // resident
-	Load        float64 `json:"load"`         // how busy it was in about the last second, in [0,1]: its event loop, or of one core
+	Memory      uint64  `json:"memory_bytes"` // resident memory
+	Load        float64 `json:"load"`         // busy share of its event loop, or of one core, in the last second; 0 to 1
 	Connections int     `json:"connections"`
 	Uptime      float64 `json:"uptime_seconds"`
 }
@@ -134,16 +134,16 @@ type NodeProgress struct {
 	Node    string   `json:"node"`
 	Ready   int      `json:"ready"`          // workers of the wanted release that are ready
 	Want    int      `json:"want"`           // workers this node should have
-	Release uint64   `json:"release"`        // release this node serves now; older than asked = the old one is kept
-	Scaled  bool     `json:"scaled"`         // as many workers are ready as there should be, of whichever release, and no others are left
+	Release uint64   `json:"release"`        // release that this node serves; an older one than requested was kept
+	Scaled  bool     `json:"scaled"`         // exactly the wanted number of workers is ready, of any release
 	State   string   `json:"state"`          // StateWorking, StateDone, StateFailed or StateWaiting
 	Error   string   `json:"error"`          // why it failed, else empty
 	Tail    []string `json:"tail,omitempty"` // last output of the worker that failed
 
-	Files *Delivery `json:"files,omitempty"` // of what was deployed, while they are on their way, or have not arrived
+	Files *Delivery `json:"files,omitempty"` // deployed files that have not arrived yet
 
-	Ended   int    `json:"ended,omitempty"`   // workers of the wanted release that have done their work and ended; they count as done
-	Waits   int    `json:"waits,omitempty"`   // how many of these were not started with their release, but run by the clock
+	Ended   int    `json:"ended,omitempty"`   // finished workers of the wanted release; they count as done
+	Waits   int    `json:"waits,omitempty"`   // how many of these wait for their schedule
 	Note    string `json:"note,omitempty"`    // how the last of these ended, and whether it is started again
 	Standby string `json:"standby,omitempty"` // why a worker there is on standby
 }
@@ -195,8 +195,8 @@ type LogQuery struct {
 
 // Upgrade is how the replacement of a node's binary goes.
 type Upgrade struct {
-	Path    string `json:"path"`    // of the binary; empty = there was none
-	Version string `json:"version"` // of the binary that answers, or while it has not taken over, of the new one
-	Running bool   `json:"running"` // it is not over
-	Error   string `json:"error"`   // why the former binary goes on, else empty
+	Path    string `json:"path"`    // path of the new binary; empty = no upgrade
+	Version string `json:"version"` // the answering binary's version; during an upgrade, the new one's
+	Running bool   `json:"running"` // still in progress
+	Error   string `json:"error"`   // why it failed, else empty
 }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Operator is somebody who may ask the cluster from elsewhere.
+// Operator is a person with remote access to the cluster.
 type Operator struct {
 	Name    string    `json:"name"`
 	Role    string    `json:"role"` // RoleAdmin or RoleViewer
 	Serial  string    `json:"serial"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
-	// Bundle is certificate, private key and authority as PEM: a secret, in the answer to Create alone.
+	// Bundle is certificate, private key and authority as PEM; secret, and returned only at creation.
 	Bundle string `json:"bundle,omitempty"`
 }
 

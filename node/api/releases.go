@@ -20,18 +20,18 @@ type Release struct {
 	Since   time.Time `json:"since,omitzero"` // when it was proposed; missing when that is not known
 	State   string    `json:"state"`
 	Command []string  `json:"command"`
-	Changed []string  `json:"changed"` // fields that differ from the one that served before it; empty = only its processes are new
+	Changed []string  `json:"changed"` // fields that differ from the previous serving release; empty = only new processes
 	Same    uint64    `json:"same"`    // an older release that it repeats, else 0
 	Rollout *Rollout  `json:"rollout,omitempty"`
 	Refusal *Refusal  `json:"refusal,omitempty"`
 
-	Deployed *Deployed `json:"deployed,omitempty"` // missing where its files lie on the servers
+	Deployed *Deployed `json:"deployed,omitempty"` // nil = it was not deployed, but runs files in place
 }
 
 // Deployed says what a release brought with it.
 type Deployed struct {
 	By       string `json:"by"`       // the user that deployed it; empty = not known
-	Revision string `json:"revision"` // of the project's repository; empty = there is none
+	Revision string `json:"revision"` // the repository's revision; empty without one
 	Files    int    `json:"files"`
 	Bytes    int64  `json:"bytes"`
 }
@@ -39,16 +39,16 @@ type Deployed struct {
 // Rollout tells how far a release has come.
 type Rollout struct {
 	Stable uint64 `json:"stable"`         // release that the other nodes serve
-	Node   string `json:"node"`           // whose turn it is; empty before the first
+	Node   string `json:"node"`           // the server in turn; empty before the first
 	Done   int    `json:"done"`           // nodes that have it (count)
-	Nodes  int    `json:"nodes"`          // nodes that live (count)
+	Nodes  int    `json:"nodes"`          // live nodes (count)
 	Held   bool   `json:"held,omitempty"` // the others wait until it is promoted
 }
 
 // Refusal tells why a release was refused.
 type Refusal struct {
 	Release uint64   `json:"release"`
-	Kept    uint64   `json:"kept"` // release that goes on in its place
+	Kept    uint64   `json:"kept"` // release that serves instead
 	Node    string   `json:"node"` // where it failed; empty when an operator took it back
 	Reason  string   `json:"reason"`
 	Tail    []string `json:"tail"` // last output of the worker that failed
@@ -90,11 +90,11 @@ func (c ChunkNames) filled() ChunkNames {
 
 // Delivery is how far a server is with the files of a release.
 type Delivery struct {
-	Bundle string `json:"bundle"` // name of what is to arrive
+	Bundle string `json:"bundle"` // name of the bundle
 	Ready  bool   `json:"ready"`
 	Done   int64  `json:"done_bytes"`
 	Total  int64  `json:"total_bytes"`     // 0 = not known yet
-	Error  string `json:"error,omitempty"` // why it does not come on; it is tried again
+	Error  string `json:"error,omitempty"` // why it is stalled; it is retried
 	// Lost are files that the app wrote into the folder of the release before, where the new one does not have them.
 	Lost []string `json:"lost,omitempty"`
 	// Unfit are modules that were installed for another platform or version of Node.js, and do not run there.

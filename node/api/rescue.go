@@ -23,12 +23,12 @@ type RecoverRequest struct {
 // Recovery is a cluster that goes on without its majority.
 type Recovery struct {
 	Node    string       `json:"node"`    // the only voter at first; empty = there was no recovery
-	Lost    []LostServer `json:"lost"`    // given up for good
+	Lost    []LostServer `json:"lost"`    // servers that were given up
 	Others  []string     `json:"others"`  // nodes that answer and follow, sorted
-	Voters  int          `json:"voters"`  // before (count)
+	Voters  int          `json:"voters"`  // number of voters before the recovery
 	Index   uint64       `json:"index"`   // configuration index that this node has
-	Running bool         `json:"running"` // it is not over
-	Error   string       `json:"error"`   // why all is as before, else empty
+	Running bool         `json:"running"` // still in progress
+	Error   string       `json:"error"`   // why it failed, else empty
 }
 
 // LostServer is a server that is given up.
@@ -66,7 +66,7 @@ func (c *Client) Recovered(ctx context.Context) (Recovery, error) {
 
 // Diagnosis is what doctor has looked at.
 type Diagnosis struct {
-	Node   string  `json:"node"`   // that was asked; empty = none runs here, and the command line has looked by itself
+	Node   string  `json:"node"`   // the node that was asked; empty if none runs here
 	Checks []Check `json:"checks"` // findings first
 }
 
@@ -75,7 +75,7 @@ type Check struct {
 	Subject string `json:"subject"`          // such as kernel, disk, tcp or udp
 	Node    string `json:"node,omitempty"`   // the server; missing = the whole cluster
 	State   string `json:"state"`            // CheckWell, CheckFinding, or CheckUnknown: it could not be looked at
-	What    string `json:"what"`             // is so, or is wrong
+	What    string `json:"what"`             // the result
 	Remedy  string `json:"remedy,omitempty"` // what to do about it
 }
 

@@ -93,7 +93,7 @@ func limitOptions(c *choices) []Option {
 			Text: "open connections of the app that came in by one server (default no limit)",
 			set:  count(&c.app.Clients.Connections)},
 		{Keys: "connections_per_client", Flags: "limit-per-client", Usage: "`n` connections that a server lets in at once from one client address (default no limit)",
-			Text: "the same of one client address (default no limit)",
+			Text: "the same per client address (default no limit)",
 			set:  count(&c.app.Clients.PerClient)},
 	}
 }
@@ -160,10 +160,10 @@ func webOptions(c *choices) []Option {
 	lower := strings.ToLower
 	return []Option{
 		{Keys: "hosts", Flags: "host", Usage: "`name` of the app's site, like shop.example.com or *.example.com; repeat it for more",
-			Text: "names of the app's site, like `shop.example.com` or `*.example.com`: every server answers for them, and places each request for itself",
+			Text: "names of the app's site, like `shop.example.com` or `*.example.com`: every server answers for them, and balances each request",
 			set:  setter{key: keyed(hostsOf, &w.Hosts), flag: each(func(word string) ([]string, error) { return eachOf([]string{word}, hostOf) }, &w.Hosts)}},
 		{Keys: "paths", Flags: "path", Usage: "`path` with which the app's requests begin, like /api; repeat it for more (default all)",
-			Text: "beginnings of the paths that are the app's (default all): `/api` with all below it, `/api*` for all that begins with these letters, `=/api` for that path alone; the longest one has a request",
+			Text: "the app's path prefixes (default all): `/api` and all below it, `/api*` for any suffix, `=/api` for exactly that path; the longest match wins",
 			set:  setter{key: keyed(pathsOf, &w.Paths), flag: each(func(word string) ([]string, error) { return eachOf([]string{word}, webPath) }, &w.Paths)}},
 		{Keys: "protocol", Flags: "protocol", Usage: "`http|grpc|tcp` protocol of the app: http places each request, grpc each call, tcp each connection (default http with -host, else tcp)",
 			set: ownWord("protocol", into(oneOf([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), among([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), &w.Protocol))},
@@ -174,7 +174,7 @@ func webOptions(c *choices) []Option {
 		{Keys: "root", Flags: "root", Path: true, Usage: "`folder` with files that the servers themselves answer with; the app answers where there is none",
 			Text: "folder with files that the servers themselves answer with; the app answers where there is none",
 			set:  ownWord("root", word(&c.run.root))},
-		{Keys: "spa", Flags: "spa", Usage: "with files alone: answer paths that have none with the home page, as apps of one page need it",
+		{Keys: "spa", Flags: "spa", Usage: "for static sites: answer unknown paths with the home page, as single-page apps need",
 			set: ownWord("spa", onOff(&c.run.single))},
 		{Keys: "max_body", Flags: "max-body", Usage: "`size` that the body of a request may have, like 10M (default no limit)",
 			Text: "size that the body of a request may have, like `10M` (default no limit)",
@@ -184,7 +184,7 @@ func webOptions(c *choices) []Option {
 		{Keys: "rate_limit", Flags: "rate-limit", Usage: "`rate` of requests that a server takes from one client, like 100/m (default no limit)",
 			Text: "requests that a server takes from one client, like `100/m` or `50/10s` (default no limit)",
 			set:  ownWord("rate_limit", same(rateOf, &w.RateLimit))},
-		{Keys: "compress", Flags: "compress", Usage: "compress answers of text", set: ownWord("compress", onOff(&w.Compress))},
+		{Keys: "compress", Flags: "compress", Usage: "compress text responses", set: ownWord("compress", onOff(&w.Compress))},
 		{Keys: "maintenance_page", Flags: "maintenance-page", Path: true, Usage: "`file` that clients get while the app is stopped or has no worker",
 			Text: "file that clients get while the app is stopped or has no worker",
 			set:  ownWord("maintenance_page", word(&w.MaintenancePage))},
@@ -192,7 +192,7 @@ func webOptions(c *choices) []Option {
 			Text: "time until the answer to a request must begin (default 2m, 0 for no limit)",
 			set:  ownWord("response_timeout", same(orNever, &w.ResponseTimeout))},
 		{Keys: "client_ca", Flags: "client-ca", Path: true, Usage: "`file` with the authorities of which each client must have a certificate",
-			Text: "file with the authorities of which each client must have a certificate",
+			Text: "file with the CAs that must have signed each client's certificate",
 			set:  ownWord("client_ca", word(&c.run.clientCA))},
 	}
 }

@@ -55,7 +55,7 @@ func logOptions(c *choices) []Option {
 func rotateOptions(c *choices) []Option {
 	l := &c.app.Logs
 	return []Option{
-		{Keys: "size", Text: "size at which a file turns over (default 50M)", set: same(value.bytes, &l.FileBytes)},
+		{Keys: "size", Text: "size at which a file is rotated (default 50M)", set: same(value.bytes, &l.FileBytes)},
 		{Keys: "keep", Text: "older files that are kept (default 9)",
 			set: same(func(v value) (int, error) {
 				n, err := v.count()

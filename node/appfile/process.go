@@ -21,13 +21,13 @@ func processOptions(c *choices) []Option {
 		{Keys: "node_args interpreter_args exec_args", Flags: "node-args interpreter-args", Beside: LeftOut,
 			Usage: "`args` arguments for what runs the script, between it and the script",
 			set:   line(&c.run.nodeArgs, &c.wrong)},
-		{Keys: "source_map_support", Flags: "source-map-support", Beside: LeftOut, Usage: "show places of the sources in the stack traces of Node.js",
+		{Keys: "source_map_support", Flags: "source-map-support", Beside: LeftOut, Usage: "use source maps in the stack traces of Node.js",
 			set: setter{flag: onOff(&c.run.sourceMaps).flag, key: func(_ *draft, v value) error {
 				on, err := v.flag()
 				c.run.sourceMaps, c.run.noSourceMaps = on, !on
 				return err
 			}}},
-		{Keys: "disable_source_map_support", Text: "no places of the sources in stack traces",
+		{Keys: "disable_source_map_support", Text: "no source maps in stack traces",
 			set: setter{key: func(d *draft, v value) error {
 				off, err := v.flag()
 				if off {
@@ -35,7 +35,7 @@ func processOptions(c *choices) []Option {
 				}
 				return err
 			}}},
-		{Keys: "uid user", Flags: "user uid u", Beside: Counts, Usage: "`user` whom the workers run as", set: word(&c.app.Process.User)},
+		{Keys: "uid user", Flags: "user uid u", Beside: Counts, Usage: "`user` user that the workers run as", set: word(&c.app.Process.User)},
 		{Keys: "username", Text: "in `meshnode.yaml` the same as `uid`; PM2 writes there which user started an app",
 			set: setter{key: func(d *draft, v value) (err error) {
 				if d.pm2 {
@@ -46,7 +46,7 @@ func processOptions(c *choices) []Option {
 				return err
 			}}},
 		{Keys: "gid group", Flags: "group gid", Beside: Counts, Usage: "`group` group the workers run as (default the user's)", set: word(&c.app.Process.Group)},
-		{Keys: "append_env_to_name", Text: "put the name of `-env` behind that of the app", set: setter{key: keyed(value.flag, &c.appendEnv)}},
+		{Keys: "append_env_to_name", Text: "append the name of `-env` to the app's name", set: setter{key: keyed(value.flag, &c.appendEnv)}},
 		{Keys: "instance_var", Flags: "instance-var", Usage: "`name` variable with the worker's number (default NODE_APP_INSTANCE)",
 			set: word(&c.app.Process.InstanceVar)},
 		{Keys: "increment_var", Flags: "increment-var", Usage: "`name` variable whose number grows by one with each worker",
@@ -58,7 +58,7 @@ func processOptions(c *choices) []Option {
 func variableOptions(c *choices) []Option {
 	return []Option{
 		{Keys: "env", Flags: "env", Beside: Counts, Usage: "`K=V` a variable for the workers; repeat it for more, K- takes one away; with an app file, -env x lays its env_x over env",
-			Text: "variables of the workers, by name; `env_x` is laid over them by `-env x`",
+			Text: "variables of the workers, by name; `env_x` overrides them with `-env x`",
 			set: setter{flag: variableFlag(&c.env), key: func(d *draft, v value) error {
 				if v.kind == text { // which PM2 takes, and does nothing with
 					d.file.ignore("env")

@@ -18,7 +18,7 @@ func restartOptions(c *choices) []Option {
 	r := &c.app.Restart
 	return []Option{
 		{Keys: "autorestart auto_restart", Flags: "no-autorestart", Beside: LeftOut, Usage: "leave a worker that ended by itself ended",
-			Text: "`false`: leave a worker that ended by itself ended",
+			Text: "`false`: do not restart a worker that exits",
 			set:  offOn(&r.Off)},
 		{Keys: "watch", Flags: "watch", Path: true, Beside: Counts, Usage: "replace the workers when files in their folder change",
 			Text: "`true`, or files and folders whose change replaces the workers",
@@ -62,13 +62,13 @@ func healthOptions(c *choices) []Option {
 				return word == "tcp", err
 			}, &h.TCP)},
 		{Keys: "path", Flags: "health", Usage: "`path` what to ask a worker for over HTTP, to see that it is well; or grpc; or tcp, to connect only",
-			Text: "path that is asked for over HTTP; 200 to 399 is well",
+			Text: "path that is asked for over HTTP; 200 to 399 is healthy",
 			set:  setter{key: keyed(value.scalar, &h.Path), flag: healthFlag(h)}},
 		{Keys: "service", Text: "service that a gRPC check asks about (default the whole server)", set: same(value.scalar, &h.Service)},
 		{Keys: "interval", Text: "time between two checks (default 2s)", set: period(&h.Interval)},
 		{Keys: "timeout", Text: "how long an answer may take (default 1s)", set: period(&h.Timeout)},
-		{Keys: "fall", Text: "failed checks in a row until a worker is ill (default 3)", set: count(&h.Fall)},
-		{Keys: "rise", Text: "good ones in a row until it is well again (default 2)", set: count(&h.Rise)},
+		{Keys: "fall", Text: "failed checks in a row until a worker is unhealthy (default 3)", set: count(&h.Fall)},
+		{Keys: "rise", Text: "passed checks in a row until it is healthy again (default 2)", set: count(&h.Rise)},
 		{Keys: "hang", Text: "how long the event loop of a Node.js worker may be blocked before it is replaced (default 10s, 0 for ever)",
 			set: same(orNever, &h.Hang)},
 	}

@@ -14,24 +14,24 @@ import (
 func ruleOptions(r *spec.Rules) []Option {
 	return []Option{
 		{Keys: "headers", Flags: "header", Usage: "`field` of answers, like 'X-Frame-Options: DENY'; 'Name:' takes one away, '+Name: value' adds one; repeat it for more",
-			Text: "fields of answers: `{ 'X-Frame-Options': 'DENY' }` sets one, `null` takes it away, `'+Link'` adds one beside others",
+			Text: "response headers: `{ 'X-Frame-Options': 'DENY' }` sets one, `null` takes it away, `'+Link'` adds one beside others",
 			set:  setter{key: keyed(fieldsOf, &r.Headers), flag: each(fieldOf, &r.Headers)}},
 		{Keys: "request_headers", Flags: "request-header", Usage: "`field` of requests, as the app gets it, in the form of -header; repeat it for more",
 			Text: "the same for the requests that the app gets",
 			set:  setter{key: keyed(fieldsOf, &r.RequestHeaders), flag: each(fieldOf, &r.RequestHeaders)}},
 		{Keys: "strip_path", Flags: "strip-path", Usage: "give the app paths without the beginning that is named by -path; it gets that in X-Forwarded-Prefix",
-			Text: "the app gets paths without the beginning that `paths`, or the location, names, and that in `X-Forwarded-Prefix`",
+			Text: "remove the matched prefix of `paths` or the location, and pass it in `X-Forwarded-Prefix`",
 			set:  onOff(&r.StripPath)},
 		{Keys: "allow", Flags: "allow", Usage: "`network` or address of clients that may come, like 10.0.0.0/8, while others may not; repeat it for more",
-			Text: "networks and addresses of clients that may come, like `10.0.0.0/8`, or `all`; others may not",
+			Text: "allowed networks and addresses, like `10.0.0.0/8`, or `all`; other clients are refused",
 			set:  setter{key: keyed(namesIn, &r.Allow), flag: each(readNames, &r.Allow)}},
 		{Keys: "deny", Flags: "deny", Usage: "`network` or address of clients that may not come; repeat it for more",
-			Text: "networks and addresses of clients that may not come, or `all`; the smallest network of both lists decides",
+			Text: "refused networks and addresses, or `all`; the smallest network of both lists decides",
 			set:  setter{key: keyed(namesIn, &r.Deny), flag: each(readNames, &r.Deny)}},
 		{Keys: "basic_auth", Flags: "basic-auth", Usage: "`user:password` that clients have to give, or a file made by htpasswd; repeat it for more",
 			Text: "users with their passwords, `{ ann: 'secret' }`, or a file made by `htpasswd`: clients have to give one",
 			set:  setter{key: keyed(usersOf, &r.Users), flag: userFlag(&r.Users)}},
-		{Keys: "error_pages", Text: "files that clients get in the place of the servers' own errors: `{ 404: '404.html', '5xx': 'down.html' }`",
+		{Keys: "error_pages", Text: "files that replace meshnode's own error pages: `{ 404: '404.html', '5xx': 'down.html' }`",
 			set: setter{key: keyed(pagesOf, &r.ErrorPages)}},
 	}
 }
@@ -41,11 +41,11 @@ func siteRules(c *choices) []Option {
 	w := &c.app.Web
 	return append([]Option{
 		{Keys: "redirects", Flags: "redirect", Usage: "`/old=/new` sends clients of a path to another path or URL, '/blog/*=https://blog.example.com/*' with all below it; repeat it for more",
-			Text: "other places for paths: `{ '/old': '/new', '/blog/*': 'https://blog.example.com/*' }`, or a list of `{ from, to, code }` (default 301)",
+			Text: "redirects by path: `{ '/old': '/new', '/blog/*': 'https://blog.example.com/*' }`, or a list of `{ from, to, code }` (default 301)",
 			set:  setter{key: keyed(redirectsOf, &w.Redirects), flag: each(redirectLine, &w.Redirects)}},
 	}, append(ruleOptions(&w.Rules),
-		Option{Keys: "locations", Text: "what else holds for paths that begin with one, in the forms of `paths`, or for files and folders with a name, like `'*.php .git*'`: `{ '/admin*': { allow: ['10.0.0.0/8'] } }`, with `headers` to `error_pages`, `max_body`, `response_timeout`, " +
-			"`rate_limit`, and `port` for another port of the app; `false` takes back what the app says",
+		Option{Keys: "locations", Text: "rules for a path prefix (as in `paths`), or for file and folder names like `'*.php .git*'`: `{ '/admin*': { allow: ['10.0.0.0/8'] } }`, with `headers` to `error_pages`, `max_body`, `response_timeout`, " +
+			"`rate_limit`, and `port` for another port of the app; `false` cancels the app's rule",
 			set: setter{key: keyed(locationsOf, &w.Locations)}})...)
 }
 

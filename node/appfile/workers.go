@@ -29,7 +29,7 @@ func workerOptions(c *choices) []Option {
 		{Keys: "port", Flags: "port", Usage: "`port` port or host:port clients connect to, with /udp behind it for datagrams; repeat it for more (Node.js apps seldom need it)",
 			Text: "as `listen`, and as a `PORT` in `env`",
 			set:  setter{flag: each(readPort, &c.app.Listen), key: keyed(value.scalar, &c.port)}},
-		{Keys: "autostart", Flags: "no-autostart", Beside: LeftOut, Usage: "only make the app known; start it later by its name", Text: "`false`: only make the app known",
+		{Keys: "autostart", Flags: "no-autostart", Beside: LeftOut, Usage: "only make the app known; start it later by its name", Text: "`false`: register the app without starting it",
 			set: offOn(&c.app.Stopped)},
 		{Keys: "wait_ready", Flags: "wait-ready", Beside: LeftOut, Usage: "a worker is ready only when it says so: process.send('ready') or READY=1",
 			set: onOff(&c.app.WaitReady)},
@@ -47,7 +47,7 @@ func stopOptions(c *choices) []Option {
 			Text: "send a Node.js worker the message `shutdown` in place of the signal",
 			set:  onOff(&c.app.Process.StopMessage)},
 		{Keys: "treekill tree_kill", Flags: "no-treekill", Beside: LeftOut, Usage: "leave the processes that a worker has started to it",
-			Text: "`false`: leave the processes that a worker has started to it",
+			Text: "`false`: do not stop a worker's child processes",
 			set:  offOn(&c.app.Process.LeaveTree)},
 		{Keys: "pid_file pid pm_pid_path", Text: "is not written, with a warning: `meshnode pid <app>`",
 			set: setter{key: func(d *draft, _ value) error {
@@ -152,9 +152,9 @@ func readTags(words []string) (map[string]string, error) {
 // deployOptions say what becomes of files that are deployed. Beside start they say nothing.
 func deployOptions(c *choices) []Option {
 	return []Option{
-		{Keys: "shared_paths", Path: true, Text: "with `deploy`: files and folders of the project that stay from release to release, each server's own: `[uploads, data/app.db]`",
+		{Keys: "shared_paths", Path: true, Text: "with `deploy`: files and folders of the project that persist across releases, separately on each server: `[uploads, data/app.db]`",
 			set: setter{key: keyed(value.texts, &c.app.Bundle.SharedPaths)}},
-		{Keys: "build", Text: "with `deploy`: a command that is carried out in the project's folder before its files are taken, such as `npm ci && npm run build`",
+		{Keys: "build", Text: "with `deploy`: a command that runs in the project's folder before its files are packed, such as `npm ci && npm run build`",
 			set: setter{key: keyed(value.scalar, &c.app.Bundle.Build)}},
 	}
 }

@@ -88,7 +88,7 @@ func (p *Plane) shortageCounts() []telemetry.Count {
 			turned, _, _ := p.cluster.Mux.Shortage()
 			return float64(p.Proxy.Shortage(proxy.Descriptors).Total + turned)
 		}),
-		telemetry.Total("shortage_relays_total", "Connections refused because as many as may cross this node did.", func() float64 { return float64(p.Proxy.Shortage(proxy.Relays).Total) }),
+		telemetry.Total("shortage_relays_total", "Connections refused at the limit on relayed connections.", func() float64 { return float64(p.Proxy.Shortage(proxy.Relays).Total) }),
 		telemetry.Total("shortage_ports_total", "Connections for which this server had no port to dial from.", func() float64 { return float64(p.Proxy.Shortage(proxy.Ports).Total) }),
 		telemetry.Gauge("descriptors_open", "Descriptors of this process that are open now.", func() float64 { _, open := descriptors(); return float64(open) }),
 		telemetry.Gauge("descriptors_limit", "Descriptors that this process may have open.", func() float64 { limit, _ := descriptors(); return float64(limit) }),

@@ -4,7 +4,7 @@ package join
 var (
 	metricWrongCodes  = []string{"node", "wrong_codes"}  // codes of admission that no server shows
 	metricWrongTokens = []string{"node", "wrong_tokens"} // join tokens that were refused
-	metricFalseNames  = []string{"node", "false_names"}  // peers that claimed to be another than their certificate says
+	metricFalseNames  = []string{"node", "false_names"}  // peers that claimed another identity than their certificate's
 )
 
 func (j *Joiner) count(name []string) {

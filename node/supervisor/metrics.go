@@ -10,7 +10,7 @@ const (
 	metricDrainExpired = "drain_expired"    // drains that the deadline ended with connections open
 	metricKilled       = "killed"           // workers that did not end in time after the stop signal
 	metricRenewals     = "renewals"         // workers replaced without being asked to: memory, health, clock, files
-	metricDropped      = "renewals_dropped" // of these, renewals for which no room was left to wait
+	metricDropped      = "renewals_dropped" // of these, renewals dropped at a full queue
 	metricUnwatched    = "unwatched"        // folders that are not watched because there are too many
 	metricStandbys     = "standbys"         // workers that served and went on standby
 	metricSkipped      = "skipped"          // messages of Node workers that were too large and dropped

@@ -58,9 +58,9 @@ const (
 
 // App is a named workload as the operator wants it. Name, Command and Dir have no default.
 type App struct {
-	// Name identifies the app: up to MaxNameLetters characters that can be seen. "all" is taken by the command line.
+	// Name is the app's name: up to 100 visible characters; "all" is reserved.
 	Name string `json:"name"`
-	// Namespace groups apps: verbs take it in the place of an app's name. Empty for none.
+	// Namespace is the app's group, which verbs accept instead of a name; empty for none.
 	Namespace string `json:"namespace,omitempty"`
 	// Command is the argument vector of a worker, the program first.
 	Command []string `json:"command"`
@@ -72,17 +72,17 @@ type App struct {
 	Workers int `json:"workers"`
 	// Mode is how connections reach a worker.
 	Mode Mode `json:"mode"`
-	// Listen holds the client addresses, "host:port" or ":port"; with "/udp" behind it, for datagrams.
+	// Listen are the client addresses, "host:port" or ":port"; with "/udp" for datagrams.
 	Listen []string `json:"listen,omitempty"`
-	// WaitReady makes a worker count as ready only after it said so itself.
+	// WaitReady is true if a worker must signal that it is ready.
 	WaitReady bool `json:"wait_ready,omitempty"`
 	// Timeouts are the deadlines of starting and stopping a worker.
 	Timeouts Timeouts `json:"timeouts"`
-	// Stopped keeps the app known, with no worker running.
+	// Stopped is true if the app is kept without workers.
 	Stopped bool `json:"stopped,omitempty"`
 	// Order is how workers of older releases are replaced.
 	Order Order `json:"order"`
-	// Process is what the processes of a worker are given beside command and environment.
+	// Process is the set of process options beyond command and environment.
 	Process Process `json:"process,omitzero"`
 	Care
 	Standing
@@ -92,7 +92,7 @@ type App struct {
 type Standing struct {
 	// Release is the present version of the app; versions are counted from 1 and a number is never used twice.
 	Release uint64 `json:"release"`
-	// Learned holds the client addresses that workers asked for themselves, sorted.
+	// Learned are the client addresses that workers requested, sorted.
 	Learned []string `json:"learned,omitempty"`
 	// Created is the Raft index of the command that made the app.
 	Created uint64 `json:"created"`
@@ -118,8 +118,7 @@ type Timeouts struct {
 	Drain float64 `json:"drain_seconds"`
 	// Kill is how long a worker may take to exit after its stop signal before it is killed, in seconds.
 	Kill float64 `json:"kill_seconds"`
-	// Watch is how long a new worker of a new release must stay up, ready, before it is given connections and the rollout goes
-	// on, in seconds. Negative means not at all.
+	// Watch is how long a new release's worker must stay ready before it gets connections and the rollout continues, in seconds; negative for no wait.
 	Watch float64 `json:"watch_seconds,omitempty"`
 }
 

@@ -37,9 +37,9 @@ type Balance struct {
 	Concurrency int `json:"concurrency,omitempty"`
 	// MaxConnections is how many connections a worker may have (count); 0 for no limit.
 	MaxConnections int `json:"max_connections,omitempty"`
-	// SoftLimit is how many it has before others that have fewer are preferred (count); 0 for Concurrency, or none if that is 0 too.
+	// SoftLimit is the number of connections above which other workers are preferred; 0 for Concurrency, or none if that is 0 too.
 	SoftLimit int `json:"soft_limit,omitempty"`
-	// Queue is how many connections wait on a node while every worker has all it may have (count); negative for none.
+	// Queue is how many connections may wait on a node while all workers are full; negative for none.
 	Queue int `json:"queue,omitempty"`
 	// QueueTimeout is how long each of them may wait, in seconds.
 	QueueTimeout float64 `json:"queue_timeout_seconds,omitempty"`
@@ -47,8 +47,7 @@ type Balance struct {
 	SlowStart float64 `json:"slow_start_seconds,omitempty"`
 	// Draws is how many peers are compared with the node itself (count).
 	Draws int `json:"draws,omitempty"`
-	// Margin is what a peer must be better by, and ZoneMargin one in another zone beyond that, in median service times; negative for
-	// nothing.
+	// Margin is the gain that a peer must offer, and ZoneMargin the extra gain for another zone, in median service times; negative for none.
 	Margin     float64 `json:"margin,omitempty"`
 	ZoneMargin float64 `json:"zone_margin,omitempty"`
 }

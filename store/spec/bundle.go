@@ -16,15 +16,15 @@ type Bundle struct {
 	Name string `json:"name,omitempty"`
 	// Project names what was deployed: the apps of one folder share it, and what is in SharedPaths.
 	Project string `json:"project,omitempty"`
-	// SharedPaths are files and folders of the project that stay what they are from release to release, on each server its own.
+	// SharedPaths are the files and folders that persist across releases, separately on each server.
 	SharedPaths []string `json:"shared_paths,omitempty"`
-	// Files (count) and Bytes are what is in it.
+	// Files is the number of files, and Bytes their size.
 	Files int   `json:"files,omitempty"`
 	Bytes int64 `json:"bytes,omitempty"`
-	// Revision is that of the project's repository, and By who has deployed it; empty where that is not known.
+	// Revision is the repository's revision, and By the deploying user; empty if unknown.
 	Revision string `json:"revision,omitempty"`
 	By       string `json:"by,omitempty"`
-	// Build is the command that was carried out before the files were taken.
+	// Build is the command that ran before the files were packed.
 	Build string `json:"build,omitempty"`
 }
 

@@ -41,7 +41,7 @@ const (
 
 // Restart says when a worker is started again.
 type Restart struct {
-	// Off leaves a worker that ended by itself ended.
+	// Off is true if an exited worker is not restarted.
 	Off bool `json:"off,omitempty"`
 	// StopExitCodes are exit codes after which a worker is not started again.
 	StopExitCodes []int `json:"stop_exit_codes,omitempty"`
@@ -60,14 +60,13 @@ type Restart struct {
 	// Watch holds the files and folders whose change replaces the workers, absolute; IgnoreWatch the patterns that do not.
 	Watch       []string `json:"watch,omitempty"`
 	IgnoreWatch []string `json:"ignore_watch,omitempty"`
-	// WatchDelay is how long after the last change, in seconds.
+	// WatchDelay is the wait after the last change, in seconds.
 	WatchDelay float64 `json:"watch_delay_seconds,omitempty"`
 }
 
 // Health says how a node tells that a worker is well. A worker that is not gets no new connection, and is replaced.
 type Health struct {
-	// Path is asked for by HTTP, and must be answered with 200 to 399; empty for no check. In mode cluster the worker is asked over
-	// a connection of its own.
+	// Path is the HTTP path that must answer 200 to 399; empty for no check. In mode cluster each worker is asked directly.
 	Path string `json:"path,omitempty"`
 	// TCP checks by connecting alone, in modes port and socket. In mode cluster a worker's event loop is watched anyway.
 	TCP bool `json:"tcp,omitempty"`
@@ -75,10 +74,10 @@ type Health struct {
 	GRPC bool `json:"grpc,omitempty"`
 	// Service is the name that a gRPC check asks about; empty for the whole server.
 	Service string `json:"service,omitempty"`
-	// Interval is between two checks, Timeout the longest wait for an answer, in seconds.
+	// Interval is the time between two checks, and Timeout the longest wait for an answer, in seconds.
 	Interval float64 `json:"interval_seconds,omitempty"`
 	Timeout  float64 `json:"timeout_seconds,omitempty"`
-	// Fall failed checks in a row make a worker ill, Rise good ones well again.
+	// Fall is the number of consecutive failures that make a worker unhealthy.
 	Fall int `json:"fall,omitempty"`
 	Rise int `json:"rise,omitempty"`
 	// Hang is how long the event loop of a Node worker may be blocked before it is replaced, in seconds; negative means for ever.
@@ -100,7 +99,7 @@ type Logs struct {
 	Out  string `json:"out,omitempty"`
 	Err  string `json:"err,omitempty"`
 	Both string `json:"both,omitempty"`
-	// Exact keeps these files at their very paths, whichever worker writes. Otherwise the names bear the worker's number, but for Merge.
+	// Exact is true if all workers write to these exact paths. Otherwise the names include the worker's number, unless Merge is set.
 	Exact bool `json:"exact,omitempty"`
 	// DateFormat begins each line of these files, in the form of PM2's log_date_format.
 	DateFormat string `json:"date_format,omitempty"`

@@ -21,14 +21,14 @@ const MaxConnections = 1 << 30
 
 // Clients says how many clients an app lets in, and how they come. It holds from the next connection on, with no worker replaced.
 type Clients struct {
-	// Connections is how many connections of the app that came in by a node may be open there at once (count); 0 for no limit.
+	// Connections is the limit on the app's open connections per accepting node; 0 for none.
 	Connections int `json:"connections,omitempty"`
 	// PerClient is the same for one client: an IPv4 address, or an IPv6 network of 64 bits (count).
 	PerClient int `json:"connections_per_client,omitempty"`
-	// ProxyProtocol holds the addresses of Listen by which each connection begins with a header of the PROXY protocol; AllAddresses for all.
+	// ProxyProtocol are the client addresses on which connections begin with a PROXY protocol header; AllAddresses for all.
 	ProxyProtocol []string `json:"proxy_protocol,omitempty"`
-	// TrustedProxies are the addresses and networks that such a header is believed from; empty for all. What requests say of their way here (X-Forwarded-For and its
-	// like) is believed from them alone.
+	// TrustedProxies are the addresses and networks that may send such a header; empty for all. X-Forwarded-For and similar headers are trusted only from
+	// listed ones.
 	TrustedProxies []string `json:"trusted_proxies,omitempty"`
 }
 

@@ -26,19 +26,19 @@ type Edge struct {
 	RateLimit Rate `json:"rate_limit,omitzero"`
 	// MaintenancePage is the absolute path of a file that clients get while the app is stopped or has no worker.
 	MaintenancePage string `json:"maintenance_page,omitempty"`
-	// Compress has answers of text compressed for clients that take that.
+	// Compress is true if text responses are compressed for clients that accept it.
 	Compress bool `json:"compress,omitempty"`
 	// ResponseTimeout is how long a worker may take until its answer begins (seconds); 0 for 120, negative for no limit.
 	ResponseTimeout float64 `json:"response_timeout,omitempty"`
-	// ClientCA holds certificates (PEM). Each client must have one that one of these has signed.
+	// ClientCA is a list of CA certificates (PEM), one of which must have signed each client's certificate.
 	ClientCA string `json:"client_ca,omitempty"`
 }
 
 // Rate is how many requests are served in a time: all at once, or spread over it.
 type Rate struct {
-	// Requests (count); 0 for no limit.
+	// Requests is the number of requests; 0 for no limit.
 	Requests int `json:"requests"`
-	// Seconds is the time.
+	// Seconds is the length of the period.
 	Seconds float64 `json:"seconds"`
 }
 

@@ -24,9 +24,9 @@ const (
 // Location is what holds for the requests of an app whose paths begin with a certain one, in the place of what the app says.
 type Location struct {
 	Rules
-	// Off are the keys of the app that do not hold here.
+	// Off are the app's keys that do not apply here.
 	Off []string `json:"off,omitempty"`
-	// Port is the one of the app's workers that gets the requests; 0 for the usual one.
+	// Port is the workers' port for these requests; 0 for the usual one.
 	Port int `json:"port,omitempty"`
 	// MaxBody is the largest body of a request (bytes); 0 for that of the app.
 	MaxBody int64 `json:"max_body,omitempty"`
@@ -38,9 +38,9 @@ type Location struct {
 
 // Redirect sends clients of a path to another place.
 type Redirect struct {
-	// From is a path; with "/*" at its end all below it too. It may begin with a host, and then holds for that one alone.
+	// From is a path; a final "/*" includes all below it. A leading host limits it to that host.
 	From string `json:"from"`
-	// To is a path or a URL. Its "/*" becomes what that of From was.
+	// To is a path or a URL. Its "/*" is replaced by the part that From matched.
 	To string `json:"to"`
 	// Code is the status of the answer.
 	Code int `json:"code"`

@@ -19,36 +19,31 @@ type Process struct {
 	// User and Group are the name or number under which a worker runs; empty for the node's own. Group empty: the user's.
 	User  string `json:"user,omitempty"`
 	Group string `json:"group,omitempty"`
-	// InstanceVar names the variable that holds the worker's slot; empty for DefaultInstanceVar.
+	// InstanceVar is the variable that holds the worker's slot; empty for DefaultInstanceVar.
 	InstanceVar string `json:"instance_var,omitempty"`
-	// IncrementVar names a variable of Env whose number grows by one with every slot.
+	// IncrementVar is a variable of App.Env that grows by one per slot.
 	IncrementVar string `json:"increment_var,omitempty"`
-	// FilterEnv keeps variables of the node's own environment from the workers: a name, a prefix that ends in "*", a part of a name
-	// between two "*", or "*" for all.
+	// FilterEnv are the node's variables that workers do not get: a name, "prefix*", "*part*", or "*" for all.
 	FilterEnv []string `json:"filter_env,omitempty"`
-	// StopSignal asks a worker to end; empty for SIGTERM.
+	// StopSignal is the signal that stops a worker; empty for SIGTERM.
 	StopSignal string `json:"stop_signal,omitempty"`
 	// StopMessage sends a Node worker the message "shutdown" instead of the signal.
 	StopMessage bool `json:"stop_message,omitempty"`
-	// LeaveTree tells and kills the worker's own process alone, and leaves the processes that it started to it.
+	// LeaveTree is true if only the worker's own process is signalled and killed, not its children.
 	LeaveTree bool `json:"leave_tree,omitempty"`
-	// Fork runs a Node.js worker as a program of its own, as PM2's fork mode does: it is the primary of Node's cluster module, and ends when
-	// it has nothing left to do.
+	// Fork is true for PM2's fork mode: a Node.js worker is the primary of Node's cluster module, and exits when it has nothing left to do.
 	Fork bool `json:"fork,omitempty"`
-	// PM2 gives a worker what PM2 gives without being asked: its name in the variable name, and stack traces that show places of the sources.
+	// PM2 is true for PM2's defaults: the app's name in the variable name, and source maps in stack traces.
 	PM2 bool `json:"pm2,omitempty"`
-	// SendProxy is the version of the PROXY protocol header by which a worker that is not Node.js is told of each connection's
-	// addresses: SendProxyV1, SendProxyV2, or empty for none.
+	// SendProxy is the PROXY protocol version that tells a worker other than Node.js the client's address: SendProxyV1, SendProxyV2, or empty for none.
 	SendProxy string `json:"send_proxy,omitempty"`
 	// Limits bound what a worker may use, with all that it starts.
 	Limits Limits `json:"limits,omitzero"`
 	// SecretEnv is like App.Env for values that are secret. In the configuration they are sealed; see Sealed.
 	SecretEnv map[string]string `json:"secret_env,omitempty"`
-	// Environment names the variables of an app file that were laid over its env: production for those of env_production. No process depends on
-	// it; it is kept so that a later command without the name goes on with it.
+	// Environment is the app file's selected environment: production for env_production. Later commands reuse it; no process depends on it.
 	Environment string `json:"environment,omitempty"`
-	// Typed are the flags that were typed beside an app file and change the app, "user=www-data". No process depends on them; a later command goes on with them, as the
-	// file does not say them.
+	// Typed are the flags that were passed with an app file, like "user=www-data". Later commands reuse them; no process depends on them.
 	Typed []string `json:"typed,omitempty"`
 }
 

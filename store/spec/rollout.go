@@ -4,13 +4,13 @@ import "slices"
 
 // Rollout is how far a release has come over the nodes. The zero value means: everywhere.
 type Rollout struct {
-	// Stable is the release that the nodes which are not among Nodes go on with; 0 when all nodes run the present one.
+	// Stable is the release that all nodes outside Nodes run; 0 when all run the present one.
 	Stable uint64 `json:"stable,omitempty"`
 	// Nodes are the names of the nodes that may run the present release, in the order of their turns.
 	Nodes []string `json:"nodes,omitempty"`
 	// Hold is after how many turns the others wait until the release is promoted; 0 = they do not.
 	Hold int `json:"hold,omitempty"`
-	// Share is how many of the connections the release has until then, in percent; 0 = as many as its workers get.
+	// Share is the release's share of connections until then, in percent; 0 = whatever its workers get.
 	Share int `json:"share,omitempty"`
 }
 

@@ -34,14 +34,14 @@ type Rules struct {
 	// Headers are changes to the fields of answers, and RequestHeaders to those of requests: "Name: value" sets a field, "Name:" takes it away, and "+Name: value" adds one.
 	Headers        []string `json:"headers,omitempty"`
 	RequestHeaders []string `json:"request_headers,omitempty"`
-	// StripPath takes the beginning that made a path the app's off the path.
+	// StripPath is true if the matched prefix is removed from the path.
 	StripPath bool `json:"strip_path,omitempty"`
 	// Allow and Deny are addresses and networks of clients, or Anybody. The smallest one that a client is in decides.
 	Allow []string `json:"allow,omitempty"`
 	Deny  []string `json:"deny,omitempty"`
-	// Users are hashes of passwords by the names of users that may come; empty for everybody.
+	// Users are the password hashes by user name; empty for open access.
 	Users map[string]string `json:"basic_auth,omitempty"`
-	// ErrorPages are absolute paths of files by the status that they come with, three digits, or a class like "5xx".
+	// ErrorPages are the absolute paths of error pages, by status or by class, like "5xx".
 	ErrorPages map[string]string `json:"error_pages,omitempty"`
 }
 

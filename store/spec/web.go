@@ -60,7 +60,7 @@ type Web struct {
 	Protocol string `json:"protocol,omitempty"`
 	// Hosts are the names of the app's site, in lower case and ASCII; "*.example.com" stands for all names below that domain (a certificate for one level).
 	Hosts []string `json:"hosts,omitempty"`
-	// Paths are the beginnings of the paths that are the app's: "/api" with all below it, "/api*" for all that begins with these letters, "=/api" for that path alone; empty for all.
+	// Paths are the app's path prefixes: "/api" and all below it, "/api*" for any suffix, "=/api" for exactly that path; empty for all.
 	Paths []string `json:"paths,omitempty"`
 	// TLS says where the certificate comes from; empty for TLSAuto.
 	TLS TLSMode `json:"tls,omitempty"`
