@@ -11,8 +11,9 @@
 // Errors: ErrNoTarget (nobody can serve this app now), ErrBusy (somebody could, and takes nothing this moment), ErrFull (all have what they
 // may have: wait in the queue), ErrQueueFull (no more may wait).
 //
-// Read target.go and settings.go (the nouns), then picker.go (claim and release), claims.go and workers.go (what is known of this node), service.go
-// (how long a connection takes), direct.go (connections that workers accept by themselves), peers.go (what peers say, and how it ages), links.go (which
-// peers can be reached), view.go (what a decision looks at), policy.go and leastload.go (the decision), queue.go (who waits for room), decision.go
-// and explain.go (how it came about), balancer.go (all apps together). DESIGN.md has the why.
+// Read target.go and settings.go (the nouns), then picker.go (claim and release), claims.go and workers.go (what is known of this node), service.go (how
+// long a connection takes), direct.go (connections that workers accept by themselves), peers.go (what peers say, and how it ages), links.go (which peers
+// can be reached), view.go (what a decision looks at), policy.go and leastload.go (the decision), belong.go (sticky clients), trial.go (canary
+// releases), queue.go (who waits for room), overload.go (long accept queues), placing.go (when the node last placed a connection), decision.go and
+// explain.go (how it came about), balancer.go (all apps together). DESIGN.md has the why.
 package balancer

@@ -19,7 +19,7 @@
 //   - listener.go, requests.go, sharedport.go: accepting in a goroutine, on the loop, and from the port of all sites
 //   - gate.go, admission.go, header.go: limits on clients, and the PROXY protocol
 //   - place.go, queue.go: a connection's states until a target takes it
-//   - handoff.go, relay.go: to a local worker
+//   - handoff.go, relay.go, tracked.go: to a local worker
 //   - forward.go, incoming.go: to and from a peer; package forward has the protocol
 //   - backlog.go, rescue.go: workers that are dialed and accept nothing
 //   - direct.go, group_linux.go, selector_linux.go, recover_linux.go: workers that accept by themselves

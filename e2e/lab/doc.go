@@ -7,6 +7,8 @@
 //
 // Concurrency: a Lab and its hosts may be used from several goroutines of one test.
 //
-// Read lab.go (hosts), netns.go (namespaces), bridge.go, wired.go and routed.go (what joins them), node.go (a meshnode on a host), process.go
-// (its processes), release.go (binaries of former releases), clock.go and disk.go (their time, and what they write to), client.go (who sends traffic), neighbours.go (who else uses the processors).
+// Read lab.go (hosts), netns.go (namespaces), bridge.go, wired.go and routed.go (what joins them), segment.go (spare addresses), sockets.go (sockets in
+// namespaces), node.go (a meshnode on a host), process.go (its processes), release.go (binaries of former releases), clock.go and disk.go (their time,
+// and what they write to), client.go (who sends traffic), visitor.go (further client addresses), priority.go (CPU priority), neighbours.go (who else
+// uses the processors).
 package lab

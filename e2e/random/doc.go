@@ -6,5 +6,7 @@
 //
 // Concurrency: one goroutine carries out the steps; those of the clients meet it only in clients.go.
 //
-// Read step.go (what is drawn), state.go (what should be), features.go, operation.go and the tables that it names, clients.go and visits.go (who counts), invariants.go, processes.go and leftovers.go (what must hold), world.go (one run), attempt.go and shrink.go (runs again).
+// Read step.go (what is drawn), state.go (what should be), features.go, addresses.go, card.go, external.go, guarded.go, notes.go, operators.go and
+// several.go (single features), operation.go and the tables that it names, clients.go and visits.go (who counts), invariants.go, processes.go and
+// leftovers.go (what must hold), world.go (one run), attempt.go and shrink.go (runs again).
 package random

@@ -12,8 +12,9 @@
 // Errors: all problems of a file at once, joined, each naming the file, the line where the format has lines, the app and the key. Of flags the
 // first problem, with the name of the flag.
 //
-// Files in reading order: option.go (the table of options, and how a row gets its value; the rows stand in process.go, workers.go, restarts.go,
-// logs.go, clients.go, rules.go and redirects.go), meaning.go (what options mean together), flags.go (from flags to a spec.App), load.go (from a
-// file to its apps), draft.go and entries.go (from one app's keys to a spec.App), environment.go (which variables are laid over others),
-// values.go (times, sizes, lists), program.go and split.go (what runs a script), tree.go, json.go, yaml.go and script.go (formats).
+// Files in reading order: option.go (the table of options, and how a row gets its value; the rows stand in process.go, workers.go, restarts.go, logs.go,
+// clients.go, rules.go and redirects.go), meaning.go (what options mean together), flags.go (from flags to a spec.App), change.go (flags that change an
+// existing app), load.go (from a file to its apps), draft.go and entries.go (from one app's keys to a spec.App), chosen.go (which apps are wanted),
+// folders.go (relative paths), service.go (options of services), environment.go (which variables are laid over others), values.go (times, sizes, lists),
+// program.go and split.go (what runs a script), tree.go, json.go, yaml.go and script.go (formats).
 package appfile

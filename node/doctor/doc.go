@@ -7,6 +7,6 @@
 //
 // Errors: what is wrong is an api.Check and no error.
 //
-// Read doctor.go (a node that is asked), way.go and answer.go (what two servers find out together), server.go and apps.go (a server by itself), then stopped.go (no
-// node runs). data.go and datascan.go find data that exists on one server only.
+// Read doctor.go (a node that is asked), way.go and answer.go (what two servers find out together), server.go and apps.go (a server by itself), look.go
+// (whether an app could start), then stopped.go (no node runs). data.go and datascan.go find data that exists on one server only.
 package doctor

@@ -16,6 +16,6 @@
 //
 // Errors: those of package os, with the path.
 //
-// Files in reading order: user.go (whose rights), folder.go (a directory, and what is done in it), walk.go (the way there), tree.go (files of a site), peek.go (for event
-// loops).
+// Files in reading order: user.go (whose rights), folder.go (a directory, and what is done in it), walk.go (the way there), paths.go (operations by
+// absolute path), tree.go (files of a site), peek.go (for event loops).
 package rights

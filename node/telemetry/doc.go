@@ -5,5 +5,5 @@
 //
 // Concurrency: everything is set up once, before raft and memberlist start.
 //
-// Read logging.go, metrics.go, bridge.go, http.go.
+// Read logging.go, metrics.go, names.go, bridge.go, http.go, crowd.go.
 package telemetry

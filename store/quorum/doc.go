@@ -9,5 +9,5 @@
 //
 // Errors: what a change fails with is logged and tried again in the next round, from a fresh picture.
 //
-// Reading order: inputs.go (the picture), plan.go (the rules, in their order), voters.go (votes), loop.go.
+// Reading order: inputs.go (the picture), plan.go (the rules, in their order), voters.go (votes), loop.go, metrics.go.
 package quorum

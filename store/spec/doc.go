@@ -9,5 +9,13 @@
 //
 // Errors: Validate reports every problem at once, joined, each naming the JSON key it is about.
 //
-// Reading order: app.go (App), process.go and care.go (its parts), secret.go (values nobody is to read), operator.go (people who come from elsewhere), rollout.go (former releases, and which node runs which), validate.go (what is allowed), trust.go (who may join), cluster.go (the whole and its hash).
+// Files in reading order:
+//   - app.go, name.go, validate.go: an app, and what is allowed
+//   - process.go, care.go, secret.go, bundle.go, placement.go, service.go: its workers
+//   - address.go, balance.go, clients.go, exposed.go: its connections
+//   - web.go, edge.go, rules.go, location.go, password.go, grpc.go: its site
+//   - rollout.go, tail.go, diff.go: former releases, and which node runs which
+//   - cluster.go, changes.go, settings.go, floating.go: the whole configuration, its hash and its settings
+//   - trust.go, operator.go: servers that may join, and operators
+//   - seconds.go: durations
 package spec

@@ -8,5 +8,5 @@
 //
 // Errors: the kernel's numbers (unix.Errno). A call that a signal interrupted is made again.
 //
-// Files in reading order: calls_linux.go.
+// Files in reading order: calls_linux.go, disconnect_linux.go.
 package nonblock

@@ -9,5 +9,5 @@
 //
 // Errors: what cannot be plugged in is an error; frames that cannot be delivered are counted.
 //
-// Read wire.go (the switch and its rules), path.go (one direction between two ports), tap.go (devices in namespaces).
+// Read wire.go (the switch and its rules), path.go (one direction between two ports), tap.go (devices in namespaces), space.go (entering namespaces).
 package wire

@@ -10,7 +10,7 @@
 //
 // Errors: a Client's calls fail with ErrGone once the keeper is gone; there is nothing to be done then but to end.
 //
-// Read wire.go (messages with descriptors), keeper.go (what is kept, and the loop), fork.go (starting processes), children.go
-// (their ends), guard.go (the life of the node), upgrade.go (its replacement by another binary), main.go (the process),
-// systemd.go (what systemd is told), client.go (the node's side).
+// Read wire.go (messages with descriptors), keeper.go (what is kept, and the loop), fork.go (starting processes), inherited.go (descriptors that
+// children must not inherit), children.go (their ends), guard.go (the life of the node), upgrade.go (its replacement by another binary), main.go (the
+// process), systemd.go (what systemd is told), client.go (the node's side).
 package keeper

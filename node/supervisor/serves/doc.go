@@ -7,6 +7,7 @@
 // Files in reading order:
 //
 //	monitor.go   the state of one worker, and when it is checked
-//	check.go     the checks: a URL, a command, a TCP connection
+//	check.go     the checks: a URL, a command
+//	tcp.go       the check by a TCP connection
 //	sockets.go   the worker's open connections
 package serves

@@ -7,5 +7,5 @@
 //
 // Errors: a *Refusal, which is the status that the client is to see.
 //
-// Files in reading order: head.go (lines and fields), request.go, answer.go, write.go (what is sent on), chunks.go (bodies without a length).
+// Files in reading order: head.go (lines and fields), request.go, path.go, answer.go, write.go (what is sent on), chunks.go (bodies without a length).
 package http1
