@@ -78,7 +78,7 @@ type Conn struct {
 // sender is the sending direction of a connection.
 type sender struct {
 	buf           *bytes.Buffer
-	encoder       *hpack.Encoder
+	encoder       encoder
 	window        int64
 	initialWindow int64 // of streams
 	maxStreams    int
@@ -94,7 +94,7 @@ const (
 func newConn(loop *Shared, wire Transport) *Conn {
 	c := &Conn{loop: loop, wire: wire, streams: make(map[uint32]*Stream)}
 	c.in.decoder = hpack.NewDecoder(tableSize, c.addField)
-	c.out = sender{encoder: hpack.NewEncoder(&loop.block), window: defaultWindow, initialWindow: defaultWindow}
+	c.out = sender{encoder: newEncoder(&loop.block), window: defaultWindow, initialWindow: defaultWindow}
 	now := loop.Now()
 	c.in.since, c.budget = now, budget{ticked: now, used: now, moved: now}
 	return c

@@ -4,6 +4,7 @@
 // Concurrency: one event loop owns a Shared with all its connections and streams. Only Stats may be read elsewhere.
 //
 // Files in reading order: conn.go (a connection's life), frame.go, receive.go (frames that arrive), headers.go (header
-// blocks become text), stream.go (a stream's life, and Read), send.go (text becomes frames), limits.go (floods and
+// blocks become text), stream.go (a stream's life, and Read), send.go (text becomes frames), encoder.go,
+// limits.go (floods and
 // timeouts), window.go, length.go (requests without one), buffers.go, websocket.go, grpc.go.
 package http2

@@ -200,7 +200,7 @@ func (c *Conn) onSettings(f frame) {
 		case (id == settingEnablePush || id == settingConnectProtocol) && v > 1, id == settingMaxFrameSize && (v < maxFrameSize || v >= 1<<24):
 			c.fail(codeProtocol, "invalid setting")
 		case id == settingTableSize: // the table never grows again, so a block needs one size update at most
-			c.out.encoder.SetMaxDynamicTableSizeLimit(v)
+			c.out.encoder.limitTable(v)
 		case id == settingMaxStreams:
 			c.out.maxStreams = int(min(v, MaxStreams))
 		case id == settingInitialWindow:

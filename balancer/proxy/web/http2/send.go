@@ -89,7 +89,7 @@ func parseFields(fields []hpack.HeaderField, lines []byte) []hpack.HeaderField {
 			line = strings.Clone(line)
 		}
 		name, value, _ := strings.Cut(line, ":")
-		fields = append(fields, hpack.HeaderField{Name: name, Value: textproto.TrimString(value), Sensitive: name == "set-cookie"})
+		fields = append(fields, hpack.HeaderField{Name: name, Value: textproto.TrimString(value), Sensitive: neverIndexed(name)})
 	}
 	return fields
 }
@@ -162,7 +162,7 @@ func (s *Stream) sendAnswerHead(head, body []byte) {
 // encode begins a header block with pairs of names and values.
 func (c *Conn) encode(pairs ...string) {
 	for ; len(pairs) > 0; pairs = pairs[2:] {
-		_ = c.out.encoder.WriteField(hpack.HeaderField{Name: pairs[0], Value: pairs[1]}) // it writes to memory
+		c.out.encoder.write(hpack.HeaderField{Name: pairs[0], Value: pairs[1]})
 	}
 }
 
@@ -176,7 +176,7 @@ func (s *Stream) sendStatus(status string) {
 func (s *Stream) sendHeaders(fields []hpack.HeaderField, last bool) {
 	c, block := s.conn, &s.conn.loop.block
 	for _, f := range fields {
-		_ = c.out.encoder.WriteField(f) // it writes to memory
+		c.out.encoder.write(f)
 	}
 	f := frame{kind: frameHeaders, stream: s.id}
 	if last {

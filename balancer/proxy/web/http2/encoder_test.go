@@ -1,0 +1,48 @@
+package http2
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/net/http2/hpack"
+)
+
+// Remembered indexes must follow every insertion, eviction and size change of the dynamic table.
+func TestEncoderWritesWhatTheLibraryWrites(t *testing.T) {
+	var got, want bytes.Buffer
+	e, library := newEncoder(&got), hpack.NewEncoder(&want)
+	random := rand.New(rand.NewPCG(1, 2))
+	names := []string{":status", "server", "x-a", "x-b", "etag", "set-cookie"}
+	remembered, size := 0, uint32(tableSize)
+	for i := range 50000 {
+		if i%5000 == 4999 {
+			size /= 2
+			e.limitTable(size)
+			library.SetMaxDynamicTableSizeLimit(size)
+		}
+		name, value := names[random.IntN(len(names))], strconv.Itoa(200+random.IntN(3))
+		if random.IntN(30) == 0 {
+			value += strings.Repeat("x", random.IntN(1500))
+		}
+		f := hpack.HeaderField{Name: name, Value: value, Sensitive: neverIndexed(name)}
+		if slices.ContainsFunc(e.known, func(k knownField) bool { return k.name == name && k.value == value }) {
+			remembered++
+		}
+		e.write(f)
+		if err := library.WriteField(f); err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(got.Bytes(), want.Bytes()) {
+			t.Fatalf("field %d, %.40v: got %x, want %x", i, f, got.Bytes(), want.Bytes())
+		}
+		got.Reset()
+		want.Reset()
+	}
+	if remembered < 1000 {
+		t.Errorf("only %d fields came from memory", remembered)
+	}
+}
