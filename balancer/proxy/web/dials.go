@@ -108,7 +108,7 @@ func (s *shard) leaveDial(t target, err error) {
 func (s *shard) serveDialQueue(t target) {
 	for q := s.dials[t]; q != nil && len(q.waiting) > 0; {
 		x, alive := q.waiting[0].x, q.waiting[0].x.life == q.waiting[0].life
-		if alive && q.active >= maxDials && (len(s.idle[t]) == 0 || !x.reuses(x.about)) {
+		if alive && q.active >= maxDials && (!s.hasIdle(t) || !x.reuses(x.about)) {
 			return
 		}
 		if q.waiting = q.waiting[1:]; alive {

@@ -63,13 +63,24 @@ func fields(b []byte, to []Field, most int) ([]Field, *Refusal) {
 		case len(to) == most:
 			return to, &Refusal{Status: 431, Why: "too many fields"}
 		}
-		value := bytes.Trim(line[colon+1:], " \t")
+		value := trim(line[colon+1:])
 		if !text(value) {
 			return to, bad("a control character in a field")
 		}
 		to = append(to, Field{line[:colon], value})
 	}
 	return to, nil
+}
+
+// trim removes the blanks and tabs around a value. bytes.Trim would build its set of characters for each field.
+func trim(b []byte) []byte {
+	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
+		b = b[1:]
+	}
+	for len(b) > 0 && (b[len(b)-1] == ' ' || b[len(b)-1] == '\t') {
+		b = b[:len(b)-1]
+	}
+	return b
 }
 
 // tokens are the characters of names and methods (RFC 9110, 5.6.2): a bit for each, of the first and the second 64.
@@ -125,7 +136,7 @@ func list(value []byte, yield func([]byte)) {
 	for len(value) > 0 {
 		var one []byte
 		one, value, _ = bytes.Cut(value, []byte{','})
-		if one = bytes.Trim(one, " \t"); len(one) > 0 {
+		if one = trim(one); len(one) > 0 {
 			yield(one)
 		}
 	}
