@@ -156,7 +156,15 @@ func (p *process) checkTCP(ctx context.Context) error {
 
 func (p *process) checkHTTP(ctx context.Context) error {
 	of := p.spec.Health
-	tr := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dial(ctx) }}
+	var greeting greetingWatch
+	tr := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		conn, err := p.dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		greeting.Conn = conn
+		return &greeting, nil
+	}}
 	defer tr.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+cmp.Or(of.Host, "localhost")+of.Path, nil)
 	if err != nil {
@@ -166,6 +174,9 @@ func (p *process) checkHTTP(ctx context.Context) error {
 	res, err := (&http.Client{Transport: tr, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}).Do(req)
 	if ctx.Err() != nil {
 		return fmt.Errorf("GET %s has no answer within %s", of.Path, of.Timeout)
+	}
+	if err != nil && greeting.http2.Load() {
+		return fmt.Errorf("GET %s: the worker speaks only HTTP/2; use the health type grpc or tcp", of.Path)
 	}
 	if err != nil {
 		return fmt.Errorf("GET %s: %w", of.Path, err)

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync/atomic"
 )
 
 // The messages of grpc.health.v1 have one field each, so they need no protobuf library.
@@ -66,4 +67,19 @@ func askGRPCHealth(ctx context.Context, conn http.RoundTripper, of Health) error
 		return errors.New("the status is not SERVING")
 	}
 	return nil
+}
+
+// greetingWatch is a connection that notes whether the worker begins with the SETTINGS frame of HTTP/2 (RFC 9113, 3.4).
+type greetingWatch struct {
+	net.Conn
+	begun, http2 atomic.Bool
+}
+
+func (g *greetingWatch) Read(b []byte) (int, error) {
+	const settings = "\x04\x00\x00\x00\x00\x00" // the frame's type, flags and stream, after three bytes of length
+	n, err := g.Conn.Read(b)
+	if n > 0 && !g.begun.Swap(true) {
+		g.http2.Store(n > 3 && bytes.HasPrefix(b[3:n], []byte(settings)))
+	}
+	return n, err
 }
