@@ -61,7 +61,7 @@ func standbyWarnings(all map[string]api.LocalStatus, apps map[string]spec.App) [
 		if !served && len(reasons) > 0 {
 			out = append(out, api.Warning{App: app, Standby: true,
 				What:   fmt.Sprintf("%s: no instance accepts connections (%s)", app, strings.Join(reasons, "; ")),
-				Remedy: standbyRemedy(apps[app].Service)})
+				Remedy: standbyRemedy(apps[app].Service, reasons[0])})
 		}
 	}
 	return out
@@ -69,10 +69,12 @@ func standbyWarnings(all map[string]api.LocalStatus, apps map[string]spec.App) [
 
 // standbyRemedy says what to do if no instance serves. A client program without a port asks the default one, where it waits
 // for its own check.
-func standbyRemedy(s spec.Service) string {
+func standbyRemedy(s spec.Service, reason string) string {
 	switch {
 	case s.Serves == "":
 		return "start the program, or correct connect"
+	case strings.Contains(reason, "exited with code 127"): // sh has not found the command
+		return "correct serves: a URL begins with http://, and a command may need its full path"
 	case !s.ServesURL() && !strings.Contains(s.Serves, "PORT"):
 		return "start or promote an instance, or correct serves: the instance listens on $PORT (in a shell, use single quotes)"
 	}

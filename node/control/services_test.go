@@ -1,0 +1,29 @@
+package control
+
+import (
+	"strings"
+	"testing"
+
+	"meshnode/store/spec"
+)
+
+// HAProxy's "option httpchk /primary" invites a path or an address without http://, which sh takes for a command.
+func TestStandbyRemedy(t *testing.T) {
+	for serves, want := range map[string]string{
+		"":                              "correct connect",
+		"/primary":                      "begins with http://",
+		"127.0.0.1:8008/primary":        "begins with http://",
+		"localhost:$PORT/health":        "begins with http://",
+		"pg_isready":                    "listens on $PORT",
+		"/usr/bin/pg_isready -p 5432":   "listens on $PORT",
+		"http://127.0.0.1:8008/primary": "correct serves or connect",
+	} {
+		reason := "db-1: the serves command exited with code 1"
+		if strings.Contains(want, "http://") {
+			reason = "db-1: the serves command exited with code 127: /bin/sh: 1: " + serves + ": not found"
+		}
+		if got := standbyRemedy(spec.Service{Serves: serves}, reason); !strings.Contains(got, want) {
+			t.Errorf("%q: %s", serves, got)
+		}
+	}
+}
