@@ -115,7 +115,7 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 
 func (w standbyWatch) options() serves.Options {
 	p, health := w.p, w.p.spec.Health
-	o := serves.Options{Interval: health.Interval, Timeout: health.Timeout, Fall: health.Fall, OnReset: func() {
+	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, OnReset: func() {
 		if p.sup.o.Service.OnReset != nil {
 			p.sup.o.Service.OnReset(p.Worker)
 		}
@@ -136,6 +136,16 @@ func (w standbyWatch) options() serves.Options {
 		o.Check, o.Confirm = serves.TCP(p.Addr, own), nil
 	}
 	return o
+}
+
+// servesInterval is the time between two serves checks. A health.interval above its default applies only if the app has no
+// health check: a rare health check must not delay a failover.
+func servesInterval(h Health) time.Duration {
+	const usual, healthDefault = time.Second, 2 * time.Second
+	if h.Interval > healthDefault && h.Path == "" && !h.TCP && !h.GRPC {
+		return h.Interval
+	}
+	return min(h.Interval, usual)
 }
 
 // command returns a check that runs with the worker's user, folder and environment.

@@ -37,3 +37,21 @@ func TestSuccessorThatDoesNotServeIsRefused(t *testing.T) {
 		t.Errorf("status %+v, router %v", st, b.r.said())
 	}
 }
+
+// A check such as mongosh needs a second of CPU time, so its user must be able to run it less often.
+func TestServesInterval(t *testing.T) {
+	for _, c := range []struct {
+		health Health
+		want   time.Duration
+	}{
+		{Health{Interval: 2 * time.Second}, time.Second},
+		{Health{Interval: 300 * time.Millisecond}, 300 * time.Millisecond},
+		{Health{Interval: 5 * time.Second}, 5 * time.Second},
+		{Health{Interval: 5 * time.Second, Path: "/"}, time.Second},
+		{Health{Interval: 5 * time.Second, TCP: true}, time.Second},
+	} {
+		if got := servesInterval(c.health); got != c.want {
+			t.Errorf("%+v: %s, want %s", c.health, got, c.want)
+		}
+	}
+}

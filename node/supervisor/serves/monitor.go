@@ -8,16 +8,14 @@ import (
 	"time"
 )
 
-const (
-	firstInterval = 100 * time.Millisecond // after a start or a change, when clients probably wait
-	maxInterval   = time.Second
-)
+// firstInterval applies after a start or a change, when clients probably wait.
+const firstInterval = 100 * time.Millisecond
 
 // Options describe how a worker is checked. Run calls the functions one at a time.
 type Options struct {
 	Check    Check
 	Confirm  Check         // Confirm must also pass before a worker leaves standby; it may be nil.
-	Interval time.Duration // Interval is the time between checks, if it is less than a second.
+	Interval time.Duration // Interval is the longest time between checks.
 	Timeout  time.Duration
 	Fall     int // Fall is the number of unanswered checks in a row that count as a no.
 	// Report receives the state after each check: the reason for the standby, or "" if the worker serves.
@@ -90,7 +88,7 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 			interval = firstInterval
 		}
 		timer.Reset(pause(min(interval, o.Interval), time.Since(begun)))
-		interval = min(interval*5/4, maxInterval)
+		interval = min(interval*5/4, o.Interval)
 	}
 }
 

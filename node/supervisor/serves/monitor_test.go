@@ -35,7 +35,7 @@ func play(ctx context.Context, answers []string) string {
 	defer cancel()
 	var events []string
 	m, answer := New(), ""
-	m.Run(ctx, Options{Interval: time.Minute, Timeout: time.Second, Fall: 3,
+	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3,
 		Check: func(ctx context.Context) error {
 			if len(answers) == 0 {
 				cancel()
@@ -60,18 +60,20 @@ func play(ctx context.Context, answers []string) string {
 	return strings.Join(events, " ")
 }
 
-func TestSlowCheckStillRunsEverySecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		var before, last time.Time
-		New().Run(ctx, Options{Interval: time.Minute, Timeout: time.Second, Report: func(string) {}, Check: func(context.Context) error {
-			before, last = last, time.Now()
-			<-time.After(400 * time.Millisecond)
-			return nil
-		}})
-		if gap := last.Sub(before); gap != time.Second {
-			t.Errorf("the checks begin %s apart", gap)
-		}
-	})
+func TestSlowCheckKeepsItsInterval(t *testing.T) {
+	for _, interval := range []time.Duration{time.Second, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var before, last time.Time
+			New().Run(ctx, Options{Interval: interval, Timeout: time.Second, Report: func(string) {}, Check: func(context.Context) error {
+				before, last = last, time.Now()
+				<-time.After(400 * time.Millisecond)
+				return nil
+			}})
+			if gap := last.Sub(before); gap != interval {
+				t.Errorf("the checks begin %s apart, want %s", gap, interval)
+			}
+		})
+	}
 }
