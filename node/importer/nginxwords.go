@@ -61,7 +61,7 @@ func nginxReasons() reasons {
 	r.because("geo geoip_country geoip_city geoip2", "clients are not told apart by country; a CDN or a firewall does that")
 	r.because("fastcgi_pass uwsgi_pass scgi_pass memcached_pass", whyOther)
 	r.because("grpc_pass", whyGRPC)
-	r.because("stream", "for programs that do not speak HTTP give an app of its own with the key port")
+	r.because("stream", "a program that does not speak HTTP needs an app with the keys port and connect; see docs/services.md")
 	r.because("mail", whyOther)
 	r.because("modsecurity modsecurity_rules_file modsecurity_rules", "requests are not searched for attacks; a CDN or another proxy in front does that")
 	r.because("sub_filter sub_filter_once sub_filter_types body_filter_by_lua_block content_by_lua_block rewrite_by_lua_block js_import js_content perl_set lua_package_path",
