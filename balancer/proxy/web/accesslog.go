@@ -17,6 +17,8 @@ type record struct {
 	given    time.Duration // when a worker or a peer was given the request for the last time,
 	answered time.Duration // and when the head of its answer had come; 0 = it has not
 	status   int
+
+	callStatus string // the grpc-status in the head of the answer; a call with messages has it in the trailers
 }
 
 // clientGone is the status of a request whose client did not wait for the answer, as NGINX has it.
@@ -65,6 +67,9 @@ func (x *exchange) log() {
 		sent = x.answer.compressor.sent
 	}
 	b := strconv.AppendInt(append(k.line, `,"status":`...), int64(k.status), 10)
+	if x.request.grpc {
+		b = appendCallStatus(b, k.callStatus, x.answer.chunks.Trailers())
+	}
 	b = strconv.AppendInt(append(b, `,"received":`...), x.request.sent, 10)
 	b = strconv.AppendInt(append(b, `,"sent":`...), sent, 10)
 	if k.given > 0 {
@@ -98,6 +103,20 @@ func (x *exchange) log() {
 	k.line = append(b, '}')
 	x.site.Log(k.line)
 	k.line = k.line[:0]
+}
+
+// appendCallStatus appends the status with which a worker has ended a gRPC call, if there is one.
+func appendCallStatus(b []byte, status string, trailers []byte) []byte {
+	for line := range strings.Lines(string(trailers)) {
+		if value, ok := strings.CutPrefix(line, "grpc-status:"); ok {
+			status = strings.TrimSpace(value)
+		}
+	}
+	code, err := strconv.ParseUint(status, 10, 32)
+	if err != nil {
+		return b
+	}
+	return strconv.AppendUint(append(b, `,"grpc_status":`...), code, 10)
 }
 
 // appendSeconds appends a time with six digits behind the point.
