@@ -24,6 +24,7 @@ type decodedHead struct {
 	length    int64 // -1 = there is no Content-Length
 	grpc      bool
 	duplex    bool   // the client may wait for an answer before it ends its body
+	fragile   bool   // the client corrupts its body if its window is large
 	timeout   string // of a gRPC call
 	size      int    // as SETTINGS_MAX_HEADER_LIST_SIZE counts it
 	regular   bool   // a field without a colon has appeared
@@ -123,6 +124,8 @@ func (h *decodedHead) add(name, value string) (ok bool) {
 		h.duplex = h.duplex || strings.HasPrefix(value, "application/grpc") || strings.HasPrefix(value, "application/connect+")
 	case "expect":
 		h.duplex = true
+	case "user-agent": // Debian 12's git uses libcurl 7.88 with GnuTLS, which sends data twice when its socket is full
+		h.fragile = strings.HasPrefix(value, "git/2.39.")
 	case "grpc-timeout":
 		h.timeout = value
 	case "sec-websocket-key":
@@ -221,6 +224,7 @@ func (s *Stream) receiveRequest(h *decodedHead, last bool) {
 	case h.grpc:
 		s.kind, s.deadline = kindGRPC, deadline(s.conn.loop.Now(), h.timeout)
 	}
+	s.in.fixed = h.fragile
 	text := s.conn.loop.buffer(&s.in.text)
 	b := append(append(text.AvailableBuffer(), p.method...), ' ')
 	b = append(append(b, cmp.Or(p.path, p.authority)...), " HTTP/1.1\r\n"...)

@@ -71,6 +71,7 @@ type inbound struct {
 	phase       phase
 	chunked     bool          // Read frames the body in chunks, and has not returned the last chunk yet
 	needsLength bool          // the method expects a body, so an empty one has a Content-Length too (RFC 9110, 8.6)
+	fixed       bool          // the window does not grow
 	text        *bytes.Buffer // comes before body
 	body        *bytes.Buffer
 	trailers    []byte

@@ -65,6 +65,19 @@ func TestReceiveWindow(t *testing.T) {
 	p.raw(frameData, 0, 1, part).expect("RST 1 FLOW_CONTROL_ERROR")
 }
 
+// The libcurl of this git sends data twice when a large window lets it fill its socket.
+func TestWindowOfDebian12GitStaysSmall(t *testing.T) {
+	for agent, want := range map[string]int{"git/2.39.5": defaultWindow, "git/2.47.3": maxWindow} {
+		p := newClient(t).begin(1, call+"|user-agent="+agent)
+		for range 32 {
+			p.raw(frameData, 0, 1, strings.Repeat("x", maxFrameSize)).frames()
+		}
+		if size := p.last().stream.in.size; size != want {
+			t.Errorf("%s: the window has %d bytes, want %d", agent, size, want)
+		}
+	}
+}
+
 func TestUnfinishedMessages(t *testing.T) {
 	p := newClient(t).begin(1, post+"|content-length=9").write("HTTP/1.1 413 \r\nContent-Length: 0\r\n\r\n").expect(":status=413|content-length=0 END")
 	p.wait(time.Second).expect("RST 1 NO_ERROR")

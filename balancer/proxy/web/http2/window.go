@@ -8,7 +8,7 @@ func (in *inbound) updateWindow(c *Conn, id uint32) {
 	if in.phase != phaseBody || in.size-in.window-unread < in.size/4 || in.left >= 0 && 2*in.left < int64(in.window) {
 		return
 	}
-	if unread < smallWindow && now-in.updated < time.Second {
+	if unread < smallWindow && now-in.updated < time.Second && !in.fixed {
 		in.grow(c)
 	}
 	c.sendNumber(frameWindowUpdate, id, uint32(in.size-in.window-unread))
