@@ -25,6 +25,7 @@ type Service struct {
 	URL     string // URL must return a 2xx status; $PORT in it is the worker's port.
 	Command string // Command is a shell command that must exit with 0.
 	Connect string // Connect is the address of an external program; the worker's process is only a placeholder.
+	Sole    bool   // Sole is set if the app has one instance in the whole cluster.
 }
 
 // ServiceHooks connect the serves check to the data path. Each may be nil.
@@ -115,7 +116,7 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 
 func (w standbyWatch) options() serves.Options {
 	p, health := w.p, w.p.spec.Health
-	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, OnReset: func() {
+	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, Sole: health.Service.Sole, OnReset: func() {
 		if p.sup.o.Service.OnReset != nil {
 			p.sup.o.Service.OnReset(p.Worker)
 		}

@@ -18,6 +18,8 @@ type Options struct {
 	Interval time.Duration // Interval is the longest time between checks.
 	Timeout  time.Duration
 	Fall     int // Fall is the number of unanswered checks in a row that count as a no.
+	// Sole is set if no other instance could take the clients. A timeout then changes nothing for a worker that serves.
+	Sole bool
 	// Report receives the state after each check: the reason for the standby, or "" if the worker serves.
 	Report func(standby string)
 	// OnReset is called after a no has reset the worker's connections.
@@ -104,10 +106,13 @@ func ask(ctx context.Context, o Options, serving bool) error {
 	if err == nil && !serving && o.Confirm != nil {
 		err = o.Confirm(ctx)
 	}
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%w within %s (health.timeout)", errNoAnswer, o.Timeout)
+	switch {
+	case err == nil || ctx.Err() == nil:
+		return err
+	case serving && o.Sole: // the server is probably overloaded, and a reset would turn that into an outage
+		return nil
 	}
-	return err
+	return fmt.Errorf("%w within %s (health.timeout)", errNoAnswer, o.Timeout)
 }
 
 // apply acts on the result of a check. A failure that is not certain changes neither the routing nor any connection.

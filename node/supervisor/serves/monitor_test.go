@@ -17,6 +17,8 @@ func TestMonitor(t *testing.T) {
 		{"three slow checks are a no", "yes slow slow slow", "serves standby reset"},
 		{"a slow first check keeps adopted connections", "slow yes", "standby serves"},
 		{"a refusal keeps open connections", "refuses yes", "serves standby serves"},
+		{"the only instance survives slow checks", "sole yes slow slow slow no", "serves serves serves serves standby reset"},
+		{"the only instance still needs a first yes", "sole slow yes", "standby serves"},
 		{"a yes needs an open port", "closed yes", "standby serves"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -34,8 +36,11 @@ func play(ctx context.Context, answers []string) string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var events []string
-	m, answer := New(), ""
-	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3,
+	m, answer, sole := New(), "", answers[0] == "sole"
+	if sole {
+		answers = answers[1:]
+	}
+	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3, Sole: sole,
 		Check: func(ctx context.Context) error {
 			if len(answers) == 0 {
 				cancel()
