@@ -82,7 +82,11 @@ func leaveAlone(r *routes, k listenKey) {
 }
 
 func serviceHooks(r *routes) supervisor.ServiceHooks {
-	return supervisor.ServiceHooks{OnReset: r.resetCarried, Listeners: func(app string) (out []netip.AddrPort) {
+	sole := func(name string) bool {
+		app := r.cluster.State().Apps[name]
+		return app.Service.Connect == "" && app.Placement.Total == 1
+	}
+	return supervisor.ServiceHooks{OnReset: r.resetCarried, Sole: sole, Listeners: func(app string) (out []netip.AddrPort) {
 		for _, l := range r.Proxy.Listeners() {
 			if l.App == app {
 				out = append(out, l.Addr)

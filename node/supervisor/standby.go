@@ -25,13 +25,13 @@ type Service struct {
 	URL     string // URL must return a 2xx status; $PORT in it is the worker's port.
 	Command string // Command is a shell command that must exit with 0.
 	Connect string // Connect is the address of an external program; the worker's process is only a placeholder.
-	Sole    bool   // Sole is set if the app has one instance in the whole cluster.
 }
 
 // ServiceHooks connect the serves check to the data path. Each may be nil.
 type ServiceHooks struct {
 	OnReset   func(Worker)                      // OnReset is called after the connections of a worker were reset.
 	Listeners func(app string) []netip.AddrPort // Listeners are the addresses that the node has open for an app.
+	Sole      func(app string) bool             // Sole reports whether the app now has one process in the whole cluster.
 }
 
 // Checks is the state of a worker's checks, which the data path shares.
@@ -116,11 +116,14 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 
 func (w standbyWatch) options() serves.Options {
 	p, health := w.p, w.p.spec.Health
-	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, Sole: health.Service.Sole, OnReset: func() {
+	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, OnReset: func() {
 		if p.sup.o.Service.OnReset != nil {
 			p.sup.o.Service.OnReset(p.Worker)
 		}
 	}}
+	if sole := p.sup.o.Service.Sole; sole != nil {
+		o.Sole = func() bool { return sole(p.App) }
+	}
 	var own func() []netip.AddrPort
 	if p.sup.o.Service.Listeners != nil {
 		own = func() []netip.AddrPort { return p.sup.o.Service.Listeners(p.App) }

@@ -66,16 +66,14 @@ func healthOf(app spec.App) supervisor.Health {
 	if len(app.Web.Hosts) > 0 { // many programs answer for their own names alone
 		host = strings.Replace(app.Web.Hosts[0], "*", "www", 1)
 	}
-	return supervisor.Health{Service: serviceOf(app), Host: host, Path: h.Path, TCP: h.TCP, GRPC: h.GRPC, GRPCName: h.Service, Header: dataplane.HeaderOf(app.Process).OwnHeader(), Interval: spec.Seconds(h.Interval), Timeout: spec.Seconds(h.Timeout), Fall: h.Fall, Rise: h.Rise, Hang: spec.Seconds(h.Hang)}
+	return supervisor.Health{Service: serviceOf(app.Service), Host: host, Path: h.Path, TCP: h.TCP, GRPC: h.GRPC, GRPCName: h.Service, Header: dataplane.HeaderOf(app.Process).OwnHeader(), Interval: spec.Seconds(h.Interval), Timeout: spec.Seconds(h.Timeout), Fall: h.Fall, Rise: h.Rise, Hang: spec.Seconds(h.Hang)}
 }
 
-func serviceOf(app spec.App) supervisor.Service {
-	s := app.Service
-	sole := s.Serves != "" && s.Connect == "" && app.Placement.Total == 1
+func serviceOf(s spec.Service) supervisor.Service {
 	if s.ServesURL() {
-		return supervisor.Service{URL: s.Serves, Connect: s.Connect, Sole: sole}
+		return supervisor.Service{URL: s.Serves, Connect: s.Connect}
 	}
-	return supervisor.Service{Command: s.Serves, Connect: s.Connect, Sole: sole}
+	return supervisor.Service{Command: s.Serves, Connect: s.Connect}
 }
 
 func logsOf(l spec.Logs) output.Policy {

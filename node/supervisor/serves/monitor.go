@@ -18,8 +18,8 @@ type Options struct {
 	Interval time.Duration // Interval is the longest time between checks.
 	Timeout  time.Duration
 	Fall     int // Fall is the number of unanswered checks in a row that count as a no.
-	// Sole is set if no other instance could take the clients. A timeout then changes nothing for a worker that serves.
-	Sole bool
+	// Sole reports whether no other instance could take the clients. A timeout then changes nothing for a worker that serves.
+	Sole func() bool
 	// Report receives the state after each check: the reason for the standby, or "" if the worker serves.
 	Report func(standby string)
 	// OnReset is called after a no has reset the worker's connections.
@@ -109,7 +109,7 @@ func ask(ctx context.Context, o Options, serving bool) error {
 	switch {
 	case err == nil || ctx.Err() == nil:
 		return err
-	case serving && o.Sole: // the server is probably overloaded, and a reset would turn that into an outage
+	case serving && o.Sole != nil && o.Sole(): // the server is probably overloaded, and a reset would turn that into an outage
 		return nil
 	}
 	return fmt.Errorf("%w within %s (health.timeout)", errNoAnswer, o.Timeout)

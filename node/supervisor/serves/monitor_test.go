@@ -40,7 +40,7 @@ func play(ctx context.Context, answers []string) string {
 	if sole {
 		answers = answers[1:]
 	}
-	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3, Sole: sole,
+	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3, Sole: func() bool { return sole },
 		Check: func(ctx context.Context) error {
 			if len(answers) == 0 {
 				cancel()
