@@ -61,9 +61,15 @@ func (m *Machine) Apply(index uint64, data []byte) Result {
 		m.fault.Store(&err)
 		return Result{Index: index, Err: fmt.Errorf("%w: %w", ErrHalted, err)}
 	}
-	next := *m.state.Load()
+	before := m.state.Load()
+	next := *before
 	next.Index = index
 	app, err := change(&next, c)
+	changed := ""
+	if app != nil {
+		changed = app.Name
+	}
+	next.Record(before, changed)
 	m.set(&next)
 	return Result{Index: index, App: app, Err: err}
 }
@@ -74,7 +80,7 @@ func (m *Machine) set(c *spec.Cluster) {
 }
 
 // change applies c to next, whose Index is already the command's. It replaces next.Apps instead of writing to it, for
-// the map is shared with the states before.
+// the map is shared with the states before. It changes no app but the one that it returns.
 func change(next *spec.Cluster, c Command) (*spec.App, error) {
 	switch {
 	case c.Found != nil:

@@ -75,7 +75,8 @@ func TestOperators(t *testing.T) {
 		t.Fatalf("version %d, %v", b[1], err)
 	}
 	back, err := DecodeState(b)
-	if d := cmp.Diff(m.State(), back); err != nil || d != "" {
+	stored := cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".recent" }, cmp.Ignore())
+	if d := cmp.Diff(m.State(), back, stored); err != nil || d != "" {
 		t.Errorf("%v (-want +got):\n%s", err, d)
 	}
 }

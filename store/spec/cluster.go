@@ -36,6 +36,8 @@ type Cluster struct {
 	Operators map[string]Operator `json:"operators,omitempty"`
 	// Secrets are the texts that the servers share, by name, at most MaxSecrets.
 	Secrets map[string]Secret `json:"secrets,omitempty"`
+
+	recent []commit // recent are the last commands that led here, at most maxRecent; none in a state that was decoded.
 }
 
 // GaveUp reports whether the server with that identity was given up for good.
