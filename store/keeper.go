@@ -17,35 +17,43 @@ import (
 // keepRetry is the pause before a copy that could not be written is tried again.
 const keepRetry = 5 * time.Second
 
+// keepRollout is how long the copy may lack the steps of a rollout under way. A rollout has a commit for each server,
+// and the copy holds all apps. A server that starts from the older copy runs the stable release.
+const keepRollout = 2 * time.Second
+
 // keep writes every configuration it is given to a file beside the log, the latest when they come faster than the disk,
 // and ends when watch is closed. Raft alone knows after a restart only what was in the last snapshot, until a leader
 // tells it what was committed since; a node that starts while the cluster has no quorum needs all of it to serve.
 func (s *Store) keep(watch <-chan *spec.Cluster) {
 	defer close(s.kept)
 	var encoder fsm.StateEncoder
-	var kept uint64
-	var pending *spec.Cluster
-	var retry <-chan time.Time
-	for {
+	kept, pending := &spec.Cluster{}, &spec.Cluster{}
+	var due <-chan time.Time
+	for open := true; open; {
 		select {
-		case c, open := <-watch:
-			if !open {
-				return
+		case c, ok := <-watch:
+			if open = ok; !open {
+				break
 			}
-			pending = c
-		case <-retry:
+			if pending = c; c.MidRollout(kept) {
+				if due == nil {
+					due = time.After(keepRollout)
+				}
+				continue
+			}
+		case <-due:
 		}
-		retry = nil
-		if pending.Index <= kept {
+		due = nil
+		if pending.Index <= kept.Index {
 			continue
 		}
 		if err := s.keepOne(pending, &encoder); err != nil {
 			s.meter.count(metricKeepFailure)
 			s.logger.Warn("cannot keep a copy of the configuration, trying again", "index", pending.Index, "err", err)
-			retry = time.After(keepRetry)
+			due = time.After(keepRetry)
 			continue
 		}
-		kept = pending.Index
+		kept = pending
 	}
 }
 
