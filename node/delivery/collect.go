@@ -59,10 +59,7 @@ func (d *Delivery) needed(c *spec.Cluster) (folders map[string]bool, bundles []b
 		}
 	}
 	var old []spec.Bundle
-	for name, app := range c.Apps {
-		if !hasBundles(c, app) {
-			continue
-		}
+	for name, app := range d.deployedIn(c) {
 		inUse := append(d.o.Running(name), app.Release, app.Rollout.Stable)
 		if last, ok := c.Served(name); ok {
 			inUse = append(inUse, last.App.Release)

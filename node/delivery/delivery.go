@@ -43,6 +43,7 @@ type Delivery struct {
 	parcels map[string]*parcel // by the path of their folder
 
 	collector *collector
+	deployed  spec.Selection
 
 	sharing  sync.Mutex // sharing is held while shared paths are moved, and guards what follows.
 	sharedBy struct {
@@ -123,10 +124,7 @@ func (d *Delivery) follow(ctx context.Context, c *spec.Cluster, work *sync.WaitG
 			work.Go(func() { p.run(inner) })
 		}
 	}
-	for name, app := range c.Apps {
-		if !hasBundles(c, app) {
-			continue
-		}
+	for name, app := range d.deployedIn(c) {
 		present, _ := c.For(app, d.o.Cluster.Node)
 		both := []spec.App{present, app} // what is to run now comes first
 		for _, a := range both {

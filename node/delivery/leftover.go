@@ -59,7 +59,7 @@ func moveOut(from, to string) error {
 
 // madeOf finds the release of a retired folder.
 func (d *Delivery) madeOf(c *spec.Cluster, dir string) (r release, shared []string, ok bool) {
-	for name, app := range c.Apps {
+	for name, app := range d.deployedIn(c) {
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
 			if past.App.Bundle.IsZero() || d.folder(past.App) != dir {
 				continue

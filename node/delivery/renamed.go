@@ -36,10 +36,7 @@ func (d *Delivery) sharers(c *spec.Cluster) []sharer {
 	}
 	seen := make(map[string]bool)
 	d.sharedBy.of, d.sharedBy.all = c, nil
-	for name, app := range c.Apps {
-		if !hasBundles(c, app) {
-			continue
-		}
+	for name, app := range d.deployedIn(c) {
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
 			a := past.App
 			if a.Bundle.IsZero() || len(a.Bundle.SharedPaths) == 0 || seen[d.folder(a)] {
@@ -86,7 +83,7 @@ func (d *Delivery) bring(project, starts string) time.Duration {
 func (d *Delivery) runsAlone(s sharer, starts string) bool {
 	c := d.o.Cluster.State()
 	runs := map[string]bool{starts: starts != ""}
-	for name, app := range c.Apps {
+	for name, app := range d.deployedIn(c) {
 		if app.Bundle.Project != s.project {
 			continue
 		}

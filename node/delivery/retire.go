@@ -2,12 +2,14 @@ package delivery
 
 import (
 	"context"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
+	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/store/spec"
 )
@@ -77,12 +79,17 @@ func (d *collector) tidy() (done bool) {
 
 // draining reports whether a deployed app has workers of another release than its newest.
 func (d *collector) draining(c *spec.Cluster) bool {
-	for name, app := range c.Apps {
-		if hasBundles(c, app) && slices.ContainsFunc(d.o.Running(name), func(r uint64) bool { return r != app.Release }) {
+	for name, app := range d.deployedIn(c) {
+		if slices.ContainsFunc(d.o.Running(name), func(r uint64) bool { return r != app.Release }) {
 			return true
 		}
 	}
 	return false
+}
+
+// deployedIn yields the apps of which any known release was deployed.
+func (d *Delivery) deployedIn(c *spec.Cluster) iter.Seq2[string, spec.App] {
+	return api.Only(d.deployed.In(c, hasBundles)...).In(c)
 }
 
 // hasBundles reports whether any known release of an app was deployed.

@@ -31,6 +31,8 @@ type placer struct {
 	store *store.Store
 	asked time.Time                  // when all servers were asked last
 	all   map[string]api.LocalStatus // what they said
+
+	counted spec.Selection
 }
 
 // keepPlaces is the leader's task: every worker has a server.
@@ -59,18 +61,15 @@ func (p *placer) round(ctx context.Context) bool {
 	c := p.store.State()
 	busy := make(map[string]int)
 	var apps []spec.App
-	for _, app := range c.Apps {
-		if app.Placement.Total > 0 || len(app.Placed) > 0 {
-			apps = append(apps, app)
-			for node, k := range app.Placed {
-				busy[node] += k
-			}
+	for _, name := range p.counted.In(c, isCounted) {
+		apps = append(apps, c.Apps[name])
+		for node, k := range c.Apps[name].Placed {
+			busy[node] += k
 		}
 	}
 	if len(apps) == 0 || p.l.cluster.Members() == nil || p.l.cluster.Draining.Load() {
 		return len(apps) > 0
 	}
-	slices.SortFunc(apps, func(a, b spec.App) int { return strings.Compare(a.Name, b.Name) })
 	for _, app := range apps {
 		placed, ok := p.places(ctx, app, busy)
 		if !ok || maps.Equal(placed, app.Placed) {
@@ -86,6 +85,11 @@ func (p *placer) round(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// isCounted reports whether an app has a number of workers in the whole cluster, or still has the places of one.
+func isCounted(_ *spec.Cluster, app spec.App) bool {
+	return app.Placement.Total > 0 || len(app.Placed) > 0
 }
 
 // places decides which servers are to have the workers of an app; ok is false while that cannot be told.

@@ -29,11 +29,12 @@ type roller struct {
 	l     *Leader
 	store *store.Store
 	since map[string]time.Time // since when a node has been seen at work, by app, release and node
+	open  *spec.Selection
 }
 
 // keepRollouts is the leader's task: it gives the nodes their turns.
 func (l *Leader) keepRollouts(ctx context.Context, s *store.Store) {
-	r := roller{l: l, store: s, since: make(map[string]time.Time)}
+	r := roller{l: l, store: s, since: make(map[string]time.Time), open: new(spec.Selection)}
 	changes := s.Watch(ctx)
 	for {
 		var again <-chan time.Time
@@ -52,14 +53,8 @@ func (l *Leader) keepRollouts(ctx context.Context, s *store.Store) {
 
 // round takes every open rollout one step on, and reports whether there are any.
 func (r roller) round(ctx context.Context) bool {
-	var open []spec.App
-	var names []string
 	c := r.store.State()
-	for _, app := range c.Apps {
-		if app.Rollout.Open() {
-			open, names = append(open, app), append(names, app.Name)
-		}
-	}
+	open := r.open.In(c, func(_ *spec.Cluster, app spec.App) bool { return app.Rollout.Open() })
 	if len(open) == 0 {
 		clear(r.since)
 		return false
@@ -68,8 +63,9 @@ func (r roller) round(ctx context.Context) bool {
 	if r.l.cluster.Members() == nil || r.l.cluster.Draining.Load() {
 		return true
 	}
-	all := r.l.o.All(ctx, api.Brief(names...))
-	for _, app := range open {
+	all := r.l.o.All(ctx, api.Brief(open...))
+	for _, name := range open {
+		app := c.Apps[name]
 		if err := r.step(ctx, app, all); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrConflict) {
 			r.l.log.Warn("cannot take the rollout on, trying again", "app", app.Name, "release", app.Release, "err", err)
 		}

@@ -83,9 +83,13 @@ func (w *Workers) keepRuns(ctx context.Context) {
 // has run before; the run of a refused release may have replaced its note.
 func (w *Workers) noteRuns(ctx context.Context) {
 	c := w.cluster.Store.State()
-	for _, s := range w.plane.Supervisor.Status() {
-		app, ok := c.Apps[s.App]
-		if !ok || !app.Restart.Off || !app.Placement.Once() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
+	var slots []supervisor.Status
+	for _, name := range w.once.In(c, isOnce) {
+		slots = append(slots, w.plane.Supervisor.StatusOf(name)...)
+	}
+	for _, s := range slots {
+		app := c.Apps[s.App]
+		if !app.Restart.Off || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
 			continue
 		}
 		if began := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < began {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/store"
+	"meshnode/store/spec"
 )
 
 // An app that is to run once in the cluster runs on a server as long as that has a lease: the leader, which a majority has just confirmed, knows of
@@ -135,14 +136,16 @@ func (w *Workers) haltOnce(apps []string) {
 	}
 }
 
+func isOnce(_ *spec.Cluster, app spec.App) bool { return app.Placement.Once() }
+
 // runsOnce are the apps that are to run once in the cluster: those placed here, and those that run here.
 func (w *Workers) runsOnce() (placed, running []string) {
-	for name, app := range w.cluster.Store.State().Apps {
+	c := w.cluster.Store.State()
+	for _, name := range w.once.In(c, isOnce) {
 		switch {
-		case !app.Placement.Once():
 		case w.plane.Supervisor.Runs(name):
 			running = append(running, name)
-		case app.Placed[w.cluster.Node] > 0:
+		case c.Apps[name].Placed[w.cluster.Node] > 0:
 			placed = append(placed, name)
 		}
 	}

@@ -39,6 +39,7 @@ type Workers struct {
 	lease   lease
 	ended   endedRuns // only the reconcile loop uses it
 	review  review
+	once    spec.Selection // the apps that are to run once in the cluster
 }
 
 // New returns the workers of this server, of which none is started yet.
