@@ -71,6 +71,7 @@ const arrival = time.Second
 func (b *Balancer) Drop(app string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.totals.direct.Delete(b.pickers[app])
 	delete(b.pickers, app)
 }
 
@@ -135,8 +136,8 @@ func (b *Balancer) Held() (workers []string) {
 // Direct is how many of the connections open here were accepted by workers themselves, and are no claims (count).
 func (b *Balancer) Direct() int {
 	n := 0
-	for _, p := range b.all() {
-		n += p.direct()
+	for p := range b.totals.direct.Range {
+		n += p.(*Picker).direct()
 	}
 	return n
 }
@@ -157,6 +158,7 @@ type totals struct {
 	refused, timedOut          atomic.Uint64
 	waiting                    atomic.Int64
 	placing                    placing
+	direct                     sync.Map // the pickers with workers that may hold connections which they accepted by themselves
 }
 
 // load reads returned first, so that it never exceeds taken.

@@ -149,7 +149,7 @@ func (v *view) figures(p *peerApp, l Load, c time.Duration, s State) Candidate {
 	if s == StateFree && p.report.Hung {
 		s = StateHung
 	}
-	out := Candidate{Node: p.name, State: s, Far: v.links.facts().far(p.node), Load: l, Free: -1, Cost: c, Age: v.info.Now.Sub(p.receivedAt)}
+	out := Candidate{Node: p.name, State: s, Far: v.links.facts().far(p.node), Load: l, Free: -1, Cost: c, Age: v.links.ageOf(p, v.info.Now)}
 	if limit := v.set.MaxConnections; limit > 0 {
 		out.Free = p.free(limit, v.info.Now, v.median)
 	}

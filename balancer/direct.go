@@ -65,6 +65,9 @@ func (p *Picker) SetDirect(worker string, d Direct, now time.Time) {
 	if d.Taken > w.direct.Taken {
 		p.totals.placing.note(now)
 	}
+	if d.Open > 0 && p.ledger.direct.short+p.ledger.direct.long == 0 {
+		p.totals.direct.LoadOrStore(p, nil)
+	}
 	fewer := d.Open < w.direct.Open
 	p.ledger.reported(w, d, now)
 	w.direct.reports = true
@@ -218,10 +221,16 @@ func (l *ledger) reported(w *workerState, d Direct, now time.Time) {
 	l.direct.long += s.Open - s.short
 }
 
+// direct is how many open connections the workers have accepted by themselves. With none, the picker is not asked again
+// before a worker reports one.
 func (p *Picker) direct() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ledger.direct.short + p.ledger.direct.long
+	n := p.ledger.direct.short + p.ledger.direct.long
+	if n == 0 {
+		p.totals.direct.Delete(p)
+	}
+	return n
 }
 
 // load is what is open on the worker, claimed or not (count).

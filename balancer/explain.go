@@ -40,7 +40,7 @@ func (v *view) complete(look *Decision) {
 		if slices.ContainsFunc(look.Considered[1:compared], func(c Candidate) bool { return c.Node == p.name }) {
 			continue
 		}
-		c := Candidate{Node: p.name, State: StateIdle, Far: v.links.facts().far(p.node), Free: -1, Age: v.info.Now.Sub(p.receivedAt)}
+		c := Candidate{Node: p.name, State: StateIdle, Far: v.links.facts().far(p.node), Free: -1, Age: v.links.ageOf(p, v.info.Now)}
 		if p.report.Ready > 0 {
 			l := v.load(p)
 			c = v.figures(p, l, v.cost(l), v.state(p, false))

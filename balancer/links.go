@@ -33,6 +33,7 @@ type link struct {
 	failures  int       // in a row, each of which led to an ejection
 	trial     bool      // one connection is on its way to see whether the peer answers again
 	answers   uint64    // how often it has answered (count)
+	recordAt  time.Time // when its last load record came
 }
 
 // shut tells that the peer is ejected at now.
@@ -154,7 +155,7 @@ func (l *links) answered(peer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if k := l.peers[peer]; k != nil {
-		*k = link{up: k.up, answers: k.answers + 1}
+		*k = link{up: k.up, answers: k.answers + 1, recordAt: k.recordAt}
 	}
 }
 

@@ -276,27 +276,6 @@ func (p *Picker) Tie() time.Duration {
 	return 0
 }
 
-// SetReport takes in what a peer says of this app, received at now on the local clock.
-func (p *Picker) SetReport(peer string, r Report, now time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.peers.byName[peer]
-	if s == nil {
-		s = &peerApp{name: peer, hash: hashName(peer)}
-		s.node, s.heard = p.links.of(peer)
-		p.peers.byName[peer] = s
-	}
-	if r.Coming {
-		s.coming = now
-	}
-	switch {
-	case p.peers.set(s, r, now, p.clusterMean, p.links.facts()):
-		p.notify()
-	case p.queue.n > 0 && s.report.Outstanding+s.report.Long < s.report.Ready*p.set.MaxConnections:
-		p.queue.wake()
-	}
-}
-
 // facts follows a change of what is known of the nodes: whether a peer is heard, its zone, its weight; or this node's own.
 func (p *Picker) facts(peer string) {
 	p.mu.Lock()
@@ -347,8 +326,10 @@ func (p *Picker) Accepted() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	work := p.ledger.allShort()
-	for _, r := range p.peers.byName {
-		work += max(r.flow.own, 0)
+	if p.ledger.young.n+p.ledger.held.n > 0 { // else no claim is short, and an idle app is spared the walk
+		for _, r := range p.peers.byName {
+			work += max(r.flow.own, 0)
+		}
 	}
 	return float64(work) / float64(max(len(p.ledger.order), 1))
 }

@@ -63,12 +63,12 @@ func (n *Node) refreshMembers() {
 			n.plane.Balancer.SetNode(m.Name, balancer.Node{Zone: m.Zone, Weight: m.Weight})
 		}
 		if m.Status == mesh.Failed || m.Status == mesh.Left {
-			n.plane.Balancer.Forget(m.Name)
+			n.plane.Loads.Forget(m.Name)
 		}
 	}
 	for name := range n.cluster.Members() {
 		if _, ok := now[name]; !ok {
-			n.plane.Balancer.Forget(name)
+			n.plane.Loads.Forget(name)
 			n.plane.Loads.Gone(name)
 		}
 	}

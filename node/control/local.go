@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
 	"meshnode/node/workers"
 	"meshnode/store/spec"
@@ -21,7 +22,7 @@ type local struct {
 
 // status is what this node knows of itself, and of the apps in the scope.
 func (c *local) status(scope api.Scope) api.LocalStatus {
-	st := c.slots(scope)
+	st := dataplane.Slots(c.sup, scope)
 	out := api.LocalStatus{Time: time.Now().UTC(), Member: c.localMember(), Progress: make(map[string]api.NodeProgress),
 		Clients: make(map[string]api.ClientCounts), Deliveries: make(map[string]api.Delivery), Answers: c.plane.Answers(), Server: c.serverState()}
 	byApp := make(map[string][]supervisor.Status)
@@ -58,17 +59,6 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Exits = slices.DeleteFunc(c.o.Exits.list(c.cluster.Node), func(x api.Exit) bool { return !scope.Has(x.App) })
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
 		out.Warnings = c.warnings(out, scope)
-	}
-	return out
-}
-
-// slots returns the slots of the apps in the scope.
-func (c *local) slots(scope api.Scope) (out []supervisor.Status) {
-	if !scope.Limited {
-		return c.sup.Status()
-	}
-	for _, app := range scope.Apps {
-		out = append(out, c.sup.StatusOf(app)...)
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/api"
+	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
 	"meshnode/store/fsm"
 )
@@ -28,7 +29,7 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 			out = append(out, api.Warning{App: x.App, What: fmt.Sprintf("%s: %s is not open on %s: %s", x.App, x.Addr, x.Node, x.Error), Remedy: remedy})
 		}
 	}
-	for _, s := range c.slots(scope) {
+	for _, s := range dataplane.Slots(c.sup, scope) {
 		if s.Busy.Ill != "" {
 			out = append(out, api.Warning{App: s.App, What: fmt.Sprintf("%s/%d on %s gets no connections: %s", s.App, s.Slot, c.cluster.Node, s.Busy.Ill),
 				Remedy: "it is replaced by itself if that lasts; see: meshnode logs " + api.Word(s.App)})
@@ -40,7 +41,7 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 	out = append(out, c.guardWarnings(scope)...)
 	out = append(out, c.exposureWarnings(scope)...)
 	out = append(out, c.uncaughtWarnings()...)
-	out = append(out, c.plane.Warnings()...)
+	out = append(out, c.plane.Warnings(scope)...)
 	out = append(out, c.configurationWarnings()...)
 	out = append(out, c.refusedWarnings(l, scope)...)
 	out = append(out, c.leaseWarnings(scope)...)

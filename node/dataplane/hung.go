@@ -122,7 +122,7 @@ func (q ways) speaksTLS(to web.At) bool {
 }
 
 // unreached warns of workers that their site does not reach.
-func (q ways) unreached(now time.Time) []api.Warning {
+func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
 	c := q.cluster.State()
 	var out []api.Warning
 	warn := func(worker, what, remedy string) {
@@ -132,7 +132,7 @@ func (q ways) unreached(now time.Time) []api.Warning {
 			out = append(out, api.Warning{App: w.App, What: fmt.Sprintf("clients of the site do not reach %s on %s: %s", slot, q.cluster.Node, what), Remedy: remedy})
 		}
 	}
-	for _, s := range q.plane.Supervisor.Status() {
+	for _, s := range Slots(q.plane.Supervisor, scope) {
 		q.routes.mu.Lock()
 		passes, ready := q.routes.ready[s.App][s.Worker]
 		mute := ready && passes && !q.routes.listens(s.App, s.Worker)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/supervisor"
 )
 
 // Listeners are the client addresses that are open here, and those that could not be opened, by app and address.
@@ -37,8 +38,19 @@ func (p *Plane) Listeners() []api.Listener {
 }
 
 // Warnings are what the operator should see to on the data plane of this server.
-func (p *Plane) Warnings() []api.Warning {
-	return slices.Concat(p.hungWarnings(), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()), p.shortageWarnings(), p.requests.warnings(), ways{p.requests}.unreached(time.Now()))
+func (p *Plane) Warnings(scope api.Scope) []api.Warning {
+	return slices.Concat(p.hungWarnings(), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()), p.shortageWarnings(), p.requests.warnings(), ways{p.requests}.unreached(scope, time.Now()))
+}
+
+// Slots returns the slots of the apps in the scope.
+func Slots(of *supervisor.Supervisor, scope api.Scope) (out []supervisor.Status) {
+	if !scope.Limited {
+		return of.Status()
+	}
+	for _, app := range scope.Apps {
+		out = append(out, of.StatusOf(app)...)
+	}
+	return out
 }
 
 // addrOfKey is the client address that a listener's key stands for.

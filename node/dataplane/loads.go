@@ -22,9 +22,10 @@ const (
 type Loads struct {
 	plane *Plane
 
-	mu   sync.Mutex // guards all below, and is held while reports reach the pickers
-	of   *spec.Cluster
-	list []namedPicker // sorted by name
+	mu    sync.Mutex // guards all below, and is held while reports reach the pickers
+	of    *spec.Cluster
+	list  []namedPicker                    // sorted by name
+	heard map[string][]balancer.LastReport // by peer, for each picker of the list
 }
 
 type namedPicker struct {
@@ -38,6 +39,10 @@ func (n namedPicker) compare(o namedPicker) int { return strings.Compare(n.name,
 func (s *Loads) reported() []namedPicker {
 	c := s.plane.cluster.State()
 	if c == s.of {
+		return s.list
+	}
+	if _, only := c.OnlyRollouts(s.of); only {
+		s.of = c
 		return s.list
 	}
 	list := make([]namedPicker, 0, len(s.list))
@@ -58,17 +63,8 @@ func (s *Loads) reported() []namedPicker {
 			}
 		}
 	}
-	s.of, s.list = c, list
+	s.of, s.list, s.heard = c, list, make(map[string][]balancer.LastReport)
 	return list
-}
-
-// keep uses the list of one configuration for the next, which has the same apps.
-func (s *Loads) keep(before, c *spec.Cluster) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.of == before {
-		s.of = c
-	}
 }
 
 // forget makes the next record look the pickers up again.
@@ -105,7 +101,16 @@ func (s *Loads) Heard(peer string, l mesh.Load, at time.Time) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, app := range s.reported() {
+	list := s.reported()
+	last := s.heard[peer]
+	if last == nil {
+		last = make([]balancer.LastReport, len(list))
+		s.heard[peer] = last
+	}
+	if !s.plane.Balancer.Heard(peer, at) {
+		clear(last)
+	}
+	for i, app := range list {
 		for len(named) > 0 && named[0].App < app.name {
 			named = named[1:]
 		}
@@ -116,8 +121,16 @@ func (s *Loads) Heard(peer string, l mesh.Load, at time.Time) {
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
 				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service}
 		}
-		app.picker.SetReport(peer, r, at)
+		last[i].Set(app.picker, peer, r, at)
 	}
+}
+
+// Forget drops what a peer has reported: it has failed or left.
+func (s *Loads) Forget(peer string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.plane.Balancer.Forget(peer)
+	delete(s.heard, peer)
 }
 
 // Gone forgets that a peer was about to stop.

@@ -169,7 +169,6 @@ func (p *Plane) followRollouts(before, c *spec.Cluster) bool {
 		p.Balancer.Picker(name).Configure(balanceOf(c.Apps[name], p.cluster.Node))
 		p.Proxy.Steer(name)
 	}
-	p.Loads.keep(before, c)
 	return p.requests.keep(before, c, changed)
 }
 
