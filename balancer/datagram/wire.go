@@ -23,6 +23,9 @@ const (
 
 	frameHead = 1 + 4 + 2
 	maxName   = 255
+	// A longer name of an app stands behind a zero and its length in two bytes. Older nodes never get one: their load
+	// records cannot name such an app.
+	maxLongName = 512
 )
 
 // Limits of a stream.
@@ -55,12 +58,16 @@ type opening struct {
 }
 
 func (o opening) frame(number uint32) []byte {
-	app, key := o.id.app[:min(len(o.id.app), maxName)], o.id.key[:min(len(o.id.key), maxName)]
-	b := head(frameOpen, number, 16+2+1+len(app)+1+len(key))
+	app, key := o.id.app[:min(len(o.id.app), maxLongName)], o.id.key[:min(len(o.id.key), maxName)]
+	length := []byte{byte(len(app))}
+	if len(app) > maxName {
+		length = binary.BigEndian.AppendUint16([]byte{0}, uint16(len(app)))
+	}
+	b := head(frameOpen, number, 16+2+len(length)+len(app)+1+len(key))
 	a := o.client.Addr().As16()
 	b = append(b, a[:]...)
 	b = binary.BigEndian.AppendUint16(b, o.client.Port())
-	b = append(append(b, byte(len(app))), app...)
+	b = append(append(b, length...), app...)
 	return append(append(b, byte(len(key))), key...)
 }
 
@@ -71,11 +78,17 @@ func readOpening(b []byte) (opening, error) {
 	o := opening{client: netip.AddrPortFrom(netip.AddrFrom16([16]byte(b[:16])).Unmap(), binary.BigEndian.Uint16(b[16:]))}
 	b = b[18:]
 	for _, to := range []*string{&o.id.app, &o.id.key} {
-		if len(b) == 0 || len(b) < 1+int(b[0]) {
+		if len(b) == 0 {
 			return opening{}, errFrame
 		}
-		end := 1 + int(b[0])
-		*to, b = string(b[1:end]), b[end:]
+		start, n := 1, int(b[0])
+		if n == 0 && to == &o.id.app && len(b) >= 3 {
+			start, n = 3, int(binary.BigEndian.Uint16(b[1:]))
+		}
+		if n > maxLongName || len(b) < start+n {
+			return opening{}, errFrame
+		}
+		*to, b = string(b[start:start+n]), b[start+n:]
 	}
 	if len(b) > 0 || o.id.app == "" {
 		return opening{}, errFrame

@@ -28,6 +28,7 @@ var ErrPreamble = errors.New("not a forward's preamble")
 // in version 2 the same of the address that the client connected to, then the app's name and the listener's key, each behind its length in one byte. All
 // numbers are big-endian. Version 2 is written only where that address is known: older nodes read version 1. Version 3 makes the stream a line: nothing but zeros follows in
 // the place of the address, and then the frames of package relay.
+// A name beyond maxName bytes stands behind a zero and its length in two bytes. Older nodes never get one: their load records cannot name such an app.
 const (
 	preambleMagic   = "MF"
 	preamblePlain   = 1
@@ -37,6 +38,7 @@ const (
 	preambleAddress = 16 + 2
 	preambleFixed   = len(preambleMagic) + 1 + preambleAddress
 	maxName         = 255
+	maxLongName     = 512
 )
 
 // Preamble says which connection a forward carries.
@@ -47,7 +49,7 @@ type Preamble struct {
 	Local  netip.AddrPort // Local is the address that the client connected to; unset where nobody asks for it.
 }
 
-// Append encodes p. Names beyond maxName bytes are cut; configuration allows none.
+// Append encodes p. A name beyond maxLongName bytes and a key beyond maxName bytes are cut; configuration allows neither.
 func (p Preamble) Append(b []byte) []byte {
 	b = append(b, preambleMagic...)
 	if p.Local.IsValid() {
@@ -56,12 +58,14 @@ func (p Preamble) Append(b []byte) []byte {
 	} else {
 		b = appendAddress(append(b, preamblePlain), p.Client)
 	}
-	for _, s := range []string{p.App, p.Key} {
-		s = s[:min(len(s), maxName)]
-		b = append(b, byte(len(s)))
-		b = append(b, s...)
+	app, key := p.App[:min(len(p.App), maxLongName)], p.Key[:min(len(p.Key), maxName)]
+	if len(app) > maxName || app == "" {
+		b = binary.BigEndian.AppendUint16(append(b, 0), uint16(len(app)))
+	} else {
+		b = append(b, byte(len(app)))
 	}
-	return b
+	b = append(append(b, app...), byte(len(key)))
+	return append(b, key...)
 }
 
 // Line is what a line begins with: as long as what every Preamble has in common.
@@ -115,19 +119,33 @@ func read(r io.Reader) (Preamble, error) {
 		}
 		p.Local = readAddress(local[:])
 	}
-	for _, to := range []*string{&p.App, &p.Key} {
-		var n [1]byte
-		if _, err := io.ReadFull(r, n[:]); err != nil {
-			return Preamble{}, fmt.Errorf("read a forward's preamble: %w", err)
-		}
-		b := make([]byte, n[0])
-		if _, err := io.ReadFull(r, b); err != nil {
-			return Preamble{}, fmt.Errorf("read a forward's preamble: %w", err)
-		}
-		*to = string(b)
+	var err error
+	if p.App, err = readText(r, 1); err == nil && p.App == "" {
+		p.App, err = readText(r, 2)
 	}
-	if p.App == "" {
-		return Preamble{}, ErrPreamble
+	if err == nil && p.App == "" {
+		err = ErrPreamble
+	}
+	if err == nil {
+		p.Key, err = readText(r, 1)
+	}
+	if err != nil {
+		return Preamble{}, fmt.Errorf("read a forward's preamble: %w", err)
 	}
 	return p, nil
+}
+
+// readText reads a text behind its length, which takes one or two bytes.
+func readText(r io.Reader, lengthBytes int) (string, error) {
+	var length [2]byte
+	if _, err := io.ReadFull(r, length[2-lengthBytes:]); err != nil {
+		return "", err
+	}
+	n := binary.BigEndian.Uint16(length[:])
+	if n > maxLongName {
+		return "", ErrPreamble
+	}
+	text := make([]byte, n)
+	_, err := io.ReadFull(r, text)
+	return string(text), err
 }

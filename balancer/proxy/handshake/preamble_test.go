@@ -26,11 +26,25 @@ func TestPreambleVersions(t *testing.T) {
 	}
 }
 
+func TestNamesOfEveryLength(t *testing.T) {
+	for n := 1; n <= maxLongName; n++ {
+		p := Preamble{App: strings.Repeat("a", n), Key: "null:80:4"}
+		b := p.Append(nil)
+		if got, err := read(bytes.NewReader(b)); err != nil || got != p {
+			t.Fatalf("%d bytes: %+v, %v", n, got, err)
+		}
+		if n <= maxName && int(b[preambleFixed]) != n {
+			t.Fatalf("older nodes cannot read a name of %d bytes", n)
+		}
+	}
+}
+
 func FuzzPreamble(f *testing.F) {
 	f.Add(Preamble{App: "a"}.Append(nil))
 	f.Add(Preamble{App: "shop", Key: "null:80:4", Client: netip.MustParseAddrPort("192.0.2.1:1234")}.Append([]byte{}))
 	f.Add(Preamble{App: "shop", Key: "::1:80:6", Client: netip.MustParseAddrPort("[2001:db8::1]:65535")}.Append([]byte{}))
 	f.Add(Preamble{App: strings.Repeat("a", maxName), Key: strings.Repeat("k", maxName), Local: netip.MustParseAddrPort("[2001:db8::1]:65535")}.Append(nil))
+	f.Add(Preamble{App: strings.Repeat("a", maxLongName)}.Append(nil))
 	f.Add([]byte("MF\x01"))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -40,7 +54,7 @@ func FuzzPreamble(f *testing.F) {
 			return
 		}
 		used := len(b) - r.Len()
-		if used > preambleFixed+preambleAddress+2+2*maxName {
+		if used > preambleFixed+preambleAddress+4+maxLongName+maxName {
 			t.Errorf("%d bytes were read", used)
 		}
 		again, err := read(bytes.NewReader(p.Append(nil)))
