@@ -17,6 +17,7 @@ type filter struct {
 	words   [][]byte       // each match holds one of them; nil = no such words are known
 	folds   bool           // the words are in lower case, and so is the text in which they are looked for
 	lowered []byte
+	plain   []byte // a text without its colours
 }
 
 // maxWords bounds the words of a filter: each costs one pass over the text.
@@ -98,6 +99,41 @@ func (f *filter) mayMatch(text []byte) bool {
 	if f.words == nil {
 		return true
 	}
+	return f.hasWord(text) || f.uncolour(text) && f.hasWord(f.plain)
+}
+
+// uncolour puts a text without its colours into plain. It reports false, and does nothing, if the text has none.
+func (f *filter) uncolour(text []byte) bool {
+	if !bytes.Contains(text, []byte(colourStart)) {
+		return false
+	}
+	f.plain = appendUncoloured(f.plain[:0], text)
+	return true
+}
+
+// colourStart begins the sequence that sets a colour of a terminal. Numbers and the letter m follow (ECMA-48, SGR).
+const colourStart = "\x1b["
+
+// appendUncoloured appends a text as a terminal shows it. A pattern may match that, or the text as it was printed.
+func appendUncoloured(to, text []byte) []byte {
+	for {
+		before, after, found := bytes.Cut(text, []byte(colourStart))
+		if to = append(to, before...); !found {
+			return to
+		}
+		end := 0
+		for end < len(after) && '0' <= after[end] && after[end] <= ';' { // digits, colon and semicolon
+			end++
+		}
+		if end < len(after) && after[end] == 'm' {
+			text = after[end+1:]
+		} else {
+			to, text = append(to, colourStart...), after
+		}
+	}
+}
+
+func (f *filter) hasWord(text []byte) bool {
 	if f.folds {
 		f.lowered = appendLower(f.lowered[:0], text)
 		text = f.lowered
@@ -117,7 +153,8 @@ func (f *filter) appendMatches(to, block []byte) []byte {
 		if !f.mayMatch(line) {
 			continue
 		}
-		if _, text := cutTime(bytes.TrimSuffix(line, []byte("\n"))); f.pattern.Match(text) {
+		_, text := cutTime(bytes.TrimSuffix(line, []byte("\n")))
+		if f.pattern.Match(text) || f.uncolour(text) && f.pattern.Match(f.plain) {
 			to = append(to, line...)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -32,7 +33,10 @@ func (q Query) wants(app, worker, stream string) bool {
 	return (len(q.Apps) == 0 || slices.Contains(q.Apps, app)) && (q.Worker == "" || q.Worker == worker) && q.hears(stream)
 }
 
-func (q Query) picks(text string) bool { return q.Grep == nil || q.Grep.MatchString(text) }
+func (q Query) picks(text string) bool {
+	return q.Grep == nil || q.Grep.MatchString(text) ||
+		strings.Contains(text, colourStart) && q.Grep.Match(appendUncoloured(nil, []byte(text)))
+}
 
 // Read calls emit for each line of the past in time order and, if they are wanted, for new ones as they come; between the two
 // stands a line with Now, and nothing is missing or comes twice. It returns emit's error as it is, and no error when the context ends.

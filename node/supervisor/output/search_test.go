@@ -19,12 +19,13 @@ func FuzzFilter(f *testing.F) {
 	for pattern, line := range map[string]string{
 		"timeout|refused": "was refused", "(?i)disk": "DI\u017f\u212a", "(?i)é": "É", "a(?i)b|CD": "CD", "x|": "y",
 		"a\uFFFDb": "a\xffb", `^\d+ (GET|POST)+$`: "1 POST", "(abc)?d": "d", "(abc){0,2}d": "d", "[Ee]rror": "Error",
+		"GET 200": "GET \x1b[32m200",
 	} {
 		f.Add(pattern, line)
 	}
 	f.Fuzz(func(t *testing.T, pattern, line string) {
 		re, err := regexp.Compile(pattern)
-		if err == nil && re.MatchString(line) && !newFilter(re).mayMatch([]byte(line)) {
+		if err == nil && (Query{Grep: re}).picks(line) && !newFilter(re).mayMatch([]byte(line)) {
 			t.Errorf("%q hides %q", pattern, line)
 		}
 	})
@@ -96,5 +97,17 @@ func TestWaitingSearchReportsProgress(t *testing.T) {
 	}})
 	if len(got) != 1 {
 		t.Errorf("lines: %q", got)
+	}
+}
+
+// Request loggers colour parts of a line. The operator looks for what the terminal shows.
+func TestSearchSeesThroughColours(t *testing.T) {
+	const line = "\x1b[0mPOST /posts \x1b[38;5;2m201\x1b[0m 5 ms\x1b[m"
+	for pattern, want := range map[string]bool{"POST /posts 201": true, "(?i)^post.* 201 5 ms$": true, `\x1b\[38`: true, "posts 404": false} {
+		q := Query{Grep: regexp.MustCompile(pattern)}
+		found := string(newFilter(q.Grep).appendMatches(nil, []byte("other\x1b[\n"+line+"\n\x1b")))
+		if (found == line+"\n") != want || q.picks(line) != want {
+			t.Errorf("%s: found %q, picked: %v", pattern, found, q.picks(line))
+		}
 	}
 }
