@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"os"
 	"path"
@@ -20,24 +19,13 @@ type Donor struct {
 	Spent  bool   // Spent: the folder is about to be removed, so its files are moved. Otherwise they are copied.
 }
 
-// unpacked is a file as Unpack has left it. A ledger has one for each path.
-type unpacked struct {
-	Contents string // Contents is equal for files that are the same part of the same chunks.
-	Stamp    stamp
-	Time     int64 // Time is File.Time.
-}
-
 // Times returns File.Time for each file of a bundle, by path. It prefers the ledger, which is quicker to read.
 func (d *Depot) Times(bundle Name, ledger string) (map[string]int64, error) {
-	known := loadTable[unpacked](ledger)
-	times := make(map[string]int64, len(known))
-	for name, f := range known {
-		times[name] = f.Time
-	}
-	if len(times) > 0 {
+	if times := loadLedger(ledger, func(f unpacked) int64 { return f.Time }); len(times) > 0 {
 		return times, nil
 	}
 	_, x, err := d.Open(bundle)
+	times := make(map[string]int64, len(x.Files))
 	for _, f := range x.Files {
 		times[f.Path] = f.Time
 	}
@@ -48,15 +36,14 @@ func (d *Depot) Times(bundle Name, ledger string) (map[string]int64, error) {
 const clockTick = 10 * time.Millisecond
 
 // contents identifies the next size bytes without reading them.
-func (p *pieces) contents(size int64) string {
+func (p *pieces) contents(size int64) Name {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 256), uint64(p.skip))
 	b = binary.BigEndian.AppendUint64(b, uint64(size))
 	for i, end := 0, p.skip+size; end > 0; i++ {
 		b = append(b, p.left[i].Name[:]...)
 		end -= int64(p.left[i].Size)
 	}
-	sum := sha256.Sum256(b)
-	return string(sum[:])
+	return NameOf(b)
 }
 
 // cursor keeps one folder below a root open. Files stand in the order of their folders, so that is enough.
@@ -96,7 +83,8 @@ type donor struct {
 func openDonors(all []Donor) (out []donor) {
 	for _, d := range all {
 		if root, err := os.OpenRoot(d.Dir); err == nil {
-			out = append(out, donor{cursor: cursor{root: root}, ledger: loadTable[unpacked](d.Ledger), spent: d.Spent})
+			ledger := loadLedger(d.Ledger, func(f unpacked) unpacked { return f })
+			out = append(out, donor{cursor: cursor{root: root}, ledger: ledger, spent: d.Spent})
 		}
 	}
 	return out
@@ -108,7 +96,7 @@ func stampOfStat(s *unix.Stat_t) stamp {
 
 // open opens the donor's file if it has the wanted contents and is as Unpack has left it. The app may have put anything
 // in its place, so no link is followed and no pipe is waited for.
-func (d *donor) open(f File, contents string) (fd int, s unix.Stat_t, ok bool) {
+func (d *donor) open(f File, contents Name) (fd int, s unix.Stat_t, ok bool) {
 	known := d.ledger[f.Path]
 	// Times in whole seconds cannot tell what was unpacked from a change right after it.
 	if known.Contents != contents || known.Stamp.coarse() {
@@ -130,7 +118,7 @@ func (d *donor) open(f File, contents string) (fd int, s unix.Stat_t, ok bool) {
 }
 
 // move moves a file of a spent donor into the folder to, and reports whether it did.
-func (d *donor) move(f File, contents string, to int, t Target) (stamp, bool) {
+func (d *donor) move(f File, contents Name, to int, t Target) (stamp, bool) {
 	if !d.spent {
 		return stamp{}, false
 	}
@@ -167,7 +155,7 @@ func (t Target) owns(s *unix.Stat_t) bool {
 
 // copy fills an empty file from the donor, and reports whether it did; otherwise the caller overwrites what it wrote.
 // The kernel copies, and shares the blocks until one side writes where the file system can (XFS, Btrfs).
-func (d *donor) copy(f File, contents string, to int) bool {
+func (d *donor) copy(f File, contents Name, to int) bool {
 	fd, s, ok := d.open(f, contents)
 	if !ok {
 		return false

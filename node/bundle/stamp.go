@@ -29,30 +29,43 @@ func stampOf(info fs.FileInfo) stamp {
 	return stamp{Inode: s.Ino, Size: s.Size, Changed: s.Ctim.Nano()}
 }
 
-// saveTable writes a table that only saves work. A checksum follows it, for a damaged one could name wrong contents.
+// saveTable writes a table that only saves work.
 func saveTable(path string, table any) error {
 	var b bytes.Buffer
 	if err := gob.NewEncoder(&b).Encode(table); err != nil {
 		return err
 	}
+	return saveChecked(path, b.Bytes())
+}
+
+// saveChecked writes a file with a checksum at its end, for a damaged table could name wrong contents.
+func saveChecked(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	sum := NameOf(b.Bytes())
+	sum := NameOf(data)
 	_ = os.Remove(path) // it need not exist, and a link in its place must not be followed
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(b.Bytes(), sum[:]...))
+	_, err = f.Write(append(data, sum[:]...))
 	return errors.Join(err, f.Close())
 }
 
 // maxTable bounds the file of a table (bytes).
 const maxTable = 256 << 20
 
-// loadTable reads what saveTable wrote. A table that is missing, damaged or of another user is empty.
+// loadTable reads what saveTable wrote. A table that cannot be read is empty.
 func loadTable[V any](path string) (table map[string]V) {
+	if gob.NewDecoder(bytes.NewReader(loadChecked(path))).Decode(&table) != nil {
+		return nil
+	}
+	return table
+}
+
+// loadChecked reads what saveChecked wrote. A file that is missing, damaged or of another user is empty.
+func loadChecked(path string) []byte {
 	f, err := rights.Open(path)
 	if err != nil {
 		return nil
@@ -67,8 +80,5 @@ func loadTable[V any](path string) (table map[string]V) {
 	if _, err := f.ReadAt(data, 0); err != nil || end < 0 || NameOf(data[:end]) != Name(data[end:]) {
 		return nil
 	}
-	if gob.NewDecoder(bytes.NewReader(data[:end])).Decode(&table) != nil {
-		return nil
-	}
-	return table
+	return data[:end]
 }

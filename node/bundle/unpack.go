@@ -115,14 +115,14 @@ func (d *Depot) writeAll(ctx context.Context, root *os.Root, all []part, total i
 		}
 	}()
 	var done atomic.Int64
-	written := make([][]unpacked, len(all))
+	entries := make([][]byte, len(all))
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(max(t.Processors, 1))
 	for i, p := range all {
 		work.Go(func() (err error) {
 			w := writer{target: t, to: cursor{root: root}, from: pieces{d: d, left: p.pieces, skip: p.skip}, donors: slices.Clone(donors)}
 			defer w.close()
-			if written[i], err = w.write(ctx, p.files); t.Progress != nil && err == nil {
+			if entries[i], err = w.write(ctx, p.files); t.Progress != nil && err == nil {
 				t.Progress(done.Add(p.bytes), total)
 			}
 			return err
@@ -131,14 +131,8 @@ func (d *Depot) writeAll(ctx context.Context, root *os.Root, all []part, total i
 	if err := work.Wait(); err != nil || t.Ledger == "" {
 		return err
 	}
-	ledger := make(map[string]unpacked)
-	for i, p := range all {
-		for k, f := range p.files {
-			ledger[f.Path] = written[i][k]
-		}
-	}
 	<-time.After(2 * clockTick) // from now on a change gives a file another stamp
-	return saveTable(t.Ledger, ledger)
+	return saveChecked(t.Ledger, slices.Concat(append([][]byte{[]byte(ledgerForm)}, entries...)...))
 }
 
 func (t Target) own(root *os.Root, name string) error {
@@ -203,7 +197,8 @@ func (w *writer) close() {
 	}
 }
 
-func (w *writer) write(ctx context.Context, files []File) (out []unpacked, err error) {
+// write returns the files' entries of the ledger.
+func (w *writer) write(ctx context.Context, files []File) (out []byte, err error) {
 	for _, f := range files {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -212,13 +207,13 @@ func (w *writer) write(ctx context.Context, files []File) (out []unpacked, err e
 		if one.Stamp, err = w.place(f, one.Contents); err != nil {
 			return nil, fmt.Errorf("unpack %s: %w", f.Path, err)
 		}
-		out = append(out, one)
+		out = appendEntry(out, f.Path, one)
 	}
 	return out, nil
 }
 
 // place puts one file there in the cheapest way: it moves it, copies it, or unpacks it.
-func (w *writer) place(f File, contents string) (stamp, error) {
+func (w *writer) place(f File, contents Name) (stamp, error) {
 	dir, err := w.to.enter(f.Path)
 	if err != nil {
 		return stamp{}, err
@@ -238,7 +233,7 @@ func (w *writer) place(f File, contents string) (stamp, error) {
 	return stampOfStat(&s), err
 }
 
-func (w *writer) fill(fd int, f File, contents string) error {
+func (w *writer) fill(fd int, f File, contents Name) error {
 	for i := range w.donors {
 		if w.donors[i].copy(f, contents, fd) {
 			w.from.pass(f.Size)

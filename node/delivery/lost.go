@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"meshnode/node/rights"
 )
 
 // maxLost is how many places are named (count).
@@ -45,23 +49,41 @@ func (d *Delivery) written(old release, shared []string) (out []string) {
 	if err != nil {
 		return nil // nothing can be told
 	}
-	_ = filepath.WalkDir(old.dir, func(name string, entry fs.DirEntry, _ error) error { // what cannot be read is left out
-		rel := filepath.ToSlash(strings.TrimPrefix(strings.TrimPrefix(name, old.dir), "/"))
-		if rel == "" || entry == nil {
-			return nil
-		}
-		if passing(rel) || slices.Contains(shared, rel) {
-			if entry.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
-		}
-		if entry.Type().IsRegular() && !same(came, rel, entry) {
+	top, err := rights.OpenFolder(old.dir, 0)
+	if err != nil {
+		return nil
+	}
+	defer top.Close()
+	skip := func(rel string) bool { return passing(rel) || slices.Contains(shared, rel) }
+	eachFile(top, "", skip, func(rel string, modified time.Time) {
+		if at, known := came[rel]; !known || at != modified.UnixMilli() {
 			out = append(out, rel)
 		}
-		return nil
 	})
 	return out
+}
+
+// eachFile visits the regular files below a folder by name, and leaves out what cannot be read. It asks the open folder
+// for each file: looking whole paths up takes twice as long.
+func eachFile(in *rights.Folder, prefix string, skip func(rel string) bool, visit func(rel string, modified time.Time)) {
+	names, _ := in.Names()
+	slices.Sort(names)
+	for _, name := range names {
+		rel := prefix + name
+		if skip(rel) || len(rel) >= unix.PathMax { // that also bounds the open folders
+			continue
+		}
+		switch s, err := in.Stat(name); {
+		case err != nil:
+		case s.Mode&unix.S_IFMT == unix.S_IFREG:
+			visit(rel, time.Unix(s.Mtim.Unix()))
+		case s.Mode&unix.S_IFMT == unix.S_IFDIR:
+			if below, err := in.Below(name); err == nil {
+				eachFile(below, rel+"/", skip, visit)
+				below.Close()
+			}
+		}
+	}
 }
 
 // same reports whether a file is as it came, or gone by now. Its size may be another one: programs of virtual environments are adapted, and keep their time.
