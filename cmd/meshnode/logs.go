@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -127,11 +128,17 @@ func (f *sinceFlag) Set(v string) error {
 	return fmt.Errorf("%q is no time; give one like 10m or 2026-01-31T12:00:00Z", v)
 }
 
+// maxLogNames is how many bytes the names of apps may take in a request. A node reads 16 KiB of its header.
+const maxLogNames = 12 << 10
+
 func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, query api.LogQuery) error {
-	for i, app := range query.Apps {
+	if len(query.Apps) > 0 {
 		var err error
-		if query.Apps[i], err = oneNamed(ctx, client, app); err != nil {
+		if query.Apps, err = names(ctx, client, query.Apps); err != nil {
 			return err
+		}
+		if len(url.Values{"app": query.Apps}.Encode()) > maxLogNames {
+			return usagef("%d apps are too many to name in one request; name fewer, or none for all apps", len(query.Apps))
 		}
 	}
 	if query.Node != "" {

@@ -153,6 +153,7 @@ func TestLogs(t *testing.T) {
 	term.expect(t, "logs api -json", exitDone,
 		`{"time":"2026-03-04T05:06:07Z","node":"web-1","app":"api","worker":"2","stream":"out","text":"listening <3000>"}`+"\n", "")
 	term.expect(t, "logs -node web-2 all", exitDone, "mailer|0@web-2 | trouble\n", "")
+	term.expect(t, "logs -raw /(mail)|(other)/", exitDone, "trouble\n", "")
 	term.expect(t, "logs -n -1", exitFailed, "", "meshnode: -n: \"-1\" is no number of lines\nsee: meshnode help logs\n")
 	term.expect(t, "logs api mailer -since 10m -grep x -worker 2 -nostream -f", exitDone, "api|2@web-1 | listening <3000>\nmailer|0@web-2 | trouble\n", "")
 	term.expect(t, "logs -since never", exitFailed, "", "meshnode: -since: \"never\" is no time; give one like 10m or 2026-01-31T12:00:00Z\nsee: meshnode help logs\n")
