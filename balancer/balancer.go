@@ -40,7 +40,7 @@ func (b *Balancer) Lookup(app string) *Picker {
 	return b.pickers[app]
 }
 
-// Coming reports whether a peer starts or replaces a worker of an app: clients may wait for it, where nobody else serves.
+// Coming reports whether a peer starts or replaces a worker of an app: clients may wait for it, if no other worker serves.
 func (b *Balancer) Coming(app string, now time.Time) bool {
 	p := b.Lookup(app)
 	if p == nil {

@@ -29,7 +29,7 @@ type workerState struct {
 	moved    bool      // it took something since progress was looked at
 }
 
-// coldConnections are those with which a new worker is no slower than the peers (count): a program loads code and connects to its database with the first ones. A server
+// coldConnections is how many connections a new worker serves before it can count as slow: a program loads code and connects to its database with the first ones. A server
 // that was measured by them would get no others, and could not show that it is quicker.
 const coldConnections = 10
 

@@ -118,7 +118,7 @@ func included(t *testing.T, dir, text string) string {
 	})
 }
 
-// findPrograms finds where the configuration expects programs. Those of one upstream are one program.
+// findPrograms finds where the configuration expects programs. All servers of an upstream count as one program.
 func (c *configuration) findPrograms() {
 	upstreams := map[string]bool{}
 	add := func(name, addr string) {
@@ -179,7 +179,7 @@ func (c *configuration) moved(text string) string {
 	return movedFolders.ReplaceAllStringFunc(text, func(p string) string { return c.dir + p })
 }
 
-// writeFiles puts the same files into each folder that is served, and users into those with passwords.
+// writeFiles puts the same files into each folder that is served, and users into the password files.
 func (c *configuration) writeFiles(t *testing.T) {
 	t.Helper()
 	write := func(path, text string) {

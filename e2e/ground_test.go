@@ -217,7 +217,7 @@ func TestAppsKeepToTheirOwnFiles(t *testing.T) {
 	}
 }
 
-// pathOptions are the keys of the options that hold a path: those with which an app runs, whatever is there, and those without which it does not.
+// pathOptions are the keys of the options that hold a path: first the paths that may be missing, then the paths that an app needs.
 func pathOptions(t *testing.T) (live, failing []string) {
 	t.Helper()
 	for _, o := range appfile.Options() {

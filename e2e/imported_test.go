@@ -19,7 +19,7 @@ import (
 var shortList = []string{"staging", "prefixes", "hidden", "vault"}
 
 // A site answers as NGINX did with the configuration that it was imported from, request by request: what is different has been named by the import, and what NGINX kept clients out
-// of stays closed in any case. MESHNODE_E2E_IMPORTS=1 has all configurations, and =name,name those.
+// of stays closed in any case. MESHNODE_E2E_IMPORTS=1 has all configurations, and =name,name the named ones.
 func TestImportedSites(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

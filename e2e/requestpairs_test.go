@@ -18,7 +18,7 @@ var (
 // stranger is a name that no configuration has.
 const stranger = "unknown.example.org"
 
-// requests are those that both sides get: the paths that the configuration names, as they are and in other forms, from all places, with all methods.
+// requests go to both sides: the paths that the configuration names, as they are and in other forms, from all places, with all methods.
 func (c *configuration) requests() (all []visit) {
 	paths := []string{"/", "/index.html", "/about", "/nothing/here", "/.env", "/.git/config", "/x/.env", "/assets/app.css?v=1", "/media/a.txt", "/.well-known/security.txt", "/wp-login.php", "/dump.sql", "//"}
 	for _, m := range tryLine.FindAllStringSubmatch(c.text, -1) {

@@ -145,7 +145,7 @@ func TestSiteOverTLS(t *testing.T) {
 	}
 }
 
-// selfSigned writes a certificate for some names and its key, and returns who believes it.
+// selfSigned writes a certificate for some names and its key, and returns a pool that trusts it.
 func selfSigned(t *testing.T, dir string, names ...string) *x509.CertPool {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

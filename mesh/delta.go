@@ -15,7 +15,7 @@ const (
 	frameCommit = 3 // a compact record without apps follows
 )
 
-// The first byte of an edit. A u16 follows. Positions are those of the record before, whose apps are sorted by name.
+// The first byte of an edit. A u16 follows. Positions refer to the previous record, whose apps are sorted by name.
 const (
 	editAdd    = 0 // the length of the name; the name and the figures follow
 	editUpdate = 1 // the position; the figures follow

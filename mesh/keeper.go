@@ -136,7 +136,7 @@ func (k *keeper) gossiped(r received, now time.Time) {
 	k.gossipLoad(r.from, r.load)
 }
 
-// overlay returns the known apps of a peer with those of a partial record laid over them.
+// overlay returns the known apps of a peer updated by a partial record.
 func overlay(known, newer []AppLoad) []AppLoad {
 	all := slices.Concat(newer, known)
 	slices.SortStableFunc(all, byName)

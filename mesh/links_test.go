@@ -377,7 +377,7 @@ func TestFrameHoldsTheLargestRecord(t *testing.T) {
 	}
 }
 
-// Gossip carries records without their apps where those do not fit. No such record may hide the apps for a moment.
+// Gossip carries records without their apps if the apps do not fit. No such record may hide the apps for a moment.
 func TestEveryRecordNamesAllApps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})

@@ -27,7 +27,7 @@ func closedSocket(path string) string { return path + ".closed" }
 // ownerOnly is the mode of a socket that was opened to no other user.
 const ownerOnly = 0o600
 
-// listenControl opens the socket, for its owner and those to whom that one has opened it before. The lock on the folder says that no other node listens there.
+// listenControl opens the socket, for its owner and the users that the owner has admitted before. The lock on the folder says that no other node listens there.
 func listenControl(path string) (*controlSocket, error) {
 	was, err := openedTo(path)
 	if errors.Is(err, fs.ErrNotExist) { // the former run has ended in order

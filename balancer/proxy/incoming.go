@@ -50,7 +50,7 @@ func (c *conn) queue() bool {
 	return c.in.Queue()
 }
 
-// DropStreams closes the idle streams to a peer which cannot be reached any more, or those to all where node is empty: streams are of another kind from now on.
+// DropStreams closes the idle streams to an unreachable peer. An empty node means all peers, because the kind of stream has changed.
 func (s *Server) DropStreams(node string) { s.transport.peers.Drop(node) }
 
 // CutPeer resets the connections that go to a peer or came from it: nothing reaches it, or nothing that it says arrives, and their clients

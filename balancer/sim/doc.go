@@ -7,6 +7,6 @@
 //
 // Concurrency: a run is for one goroutine; different runs have nothing in common.
 //
-// Read cell.go (what is run), events.go (what happens when), server.go (workers), world.go (one run), reports.go (who hears of whom), place.go (the
+// Read cell.go (what is run), events.go (what happens when), server.go (workers), world.go (one run), reports.go (load reports), place.go (the
 // shipped code), oracle.go (the ideal policy), figures.go (what comes out), cells.go and row.go (bounds and results).
 package sim

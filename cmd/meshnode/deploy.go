@@ -40,7 +40,7 @@ func deployVerb() verb {
 			})
 			fs.Func("canary", "`n` replace the workers of so many servers, or have so many of the connections try it, like 10%; the rest after: meshnode promote", f.canaries)
 			fs.Func("shared", "`path` a file or folder of the project that stays from release to release; repeat it for more", func(path string) error {
-				if path == "" { // none of those before
+				if path == "" { // none of the earlier ones
 					f.shared, f.unshared = nil, true
 					return nil
 				}

@@ -20,7 +20,7 @@ type fileFlags struct {
 	names         bool                // only the names of the apps are wanted
 	dir           string              // where relative paths start; empty = the working directory
 	deploys       bool                // the files travel to the servers, and what runs them need not be here
-	keys          map[string][]string // those that each app has in the file
+	keys          map[string][]string // the keys of each app in the file
 	cluster       appfile.Cluster
 }
 

@@ -52,10 +52,10 @@ func killVerb() verb {
 	}
 }
 
-// killNote is how long the node may take to note who ends it: one that hangs is to be ended all the same.
+// killNote is how long the node may take to log the operator that ends it. A hung node must end too.
 const killNote = 2 * time.Second
 
-// announceKill has the node note in its audit log who ends it: a signal does not say that.
+// announceKill names the operator in the node's audit log, because a signal cannot.
 func (t *target) announceKill(ctx context.Context, c *console) error {
 	client, err := t.client(c)
 	if err != nil {

@@ -35,7 +35,7 @@ func readManifest(folder string) (m manifest, err error) {
 	return m, err
 }
 
-// uninstalled reports whether nobody has installed what the project's package.json asks for. An app that was bundled runs all the same.
+// uninstalled reports whether the dependencies in the project's package.json are missing. An app that was bundled runs all the same.
 func (p project) uninstalled() bool {
 	m, err := readManifest(p.root)
 	if err != nil || len(m.Needs) == 0 {

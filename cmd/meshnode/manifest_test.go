@@ -11,7 +11,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// laid makes the files of a project, each with its text; those whose text begins with "-> " are links.
+// laid makes the files of a project, each with its text; a text that begins with "-> " makes a link.
 func laid(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
@@ -100,7 +100,7 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
-// TestNoAccidentalReplacement keeps a project whose name nobody has given from taking the place of another one.
+// TestNoAccidentalReplacement keeps a project without an explicit name from taking the place of another one.
 func TestNoAccidentalReplacement(t *testing.T) {
 	f := &fakeNode{}
 	term := online(t, f)

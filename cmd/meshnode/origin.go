@@ -40,7 +40,7 @@ func originOf(root string) string {
 var (
 	ofRemote   = regexp.MustCompile(`^\[remote "origin"\]`)
 	remoteURL  = regexp.MustCompile(`^url\s*=\s*(\S+)`)
-	beforeHost = regexp.MustCompile(`^([a-z+]+://)?([^@/]*@)?`) // the protocol, and who asks, maybe with a password
+	beforeHost = regexp.MustCompile(`^([a-z+]+://)?([^@/]*@)?`) // the protocol, and the user, maybe with a password
 )
 
 // remoteOf is where the repository in a folder was cloned from; "" where it is none, or not cloned.
@@ -123,7 +123,7 @@ func deployedFrom(ctx context.Context, client *api.Client, names []string, origi
 	return found, nil
 }
 
-// refuseOthers keeps apps whose names nobody has given from taking the place of those that run from another folder.
+// refuseOthers keeps apps without an explicit name from replacing apps that run from another folder.
 func refuseOthers(ctx context.Context, client *api.Client, guessed map[string]bool, have map[string]spec.App, root string) error {
 	for _, name := range slices.Sorted(maps.Keys(have)) {
 		old := have[name]

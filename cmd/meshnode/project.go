@@ -23,7 +23,7 @@ type project struct {
 	within string // within is the app's folder in it, where root is the workspace of that; else empty.
 	file   string // file is the app file that says what runs; empty = there is none.
 	apps   []spec.App
-	have   map[string]spec.App // have are those of them that the cluster has, as it has them.
+	have   map[string]spec.App // have holds the cluster's version of each app that exists.
 	built  bool                // built: what makes the files was carried out.
 	// follows: the app runs what package.json starts, also when that is something else one day.
 	follows bool
@@ -224,12 +224,12 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 	if err != nil {
 		return &usageError{err: err}
 	}
-	app.Name, app.Process.Typed = name, nil // those hold beside a file
+	app.Name, app.Process.Typed = name, nil // these flags apply beside a file
 	p.apps = []spec.App{app}
 	return keepSecrets(ctx, client, app)
 }
 
-// started is what runs where nobody says it: what package.json starts, or what ran before, if that was something else. An empty script stands for that.
+// started is the default script: what package.json starts, or what ran before, if that was something else. An empty script stands for that.
 func (f *deployFlags) started(c *console, p *project, m manifest, old spec.App, follows bool) (script string, args []string, err error) {
 	script, args = m.start(c.dir)
 	if args == nil {

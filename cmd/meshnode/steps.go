@@ -10,7 +10,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// newStepTime is how long the apps behind a program in a file wait for its end where nobody knows yet whether it ends.
+// newStepTime is how long the apps behind a program in a file wait for its end while it is unknown whether it ends.
 const newStepTime = time.Minute
 
 // isStep reports whether the apps behind an app in a file may need what it does: it is a program that is started once, such as a migration.

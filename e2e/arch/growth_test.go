@@ -12,7 +12,7 @@ var growthRules = []rule{{"growth", checkGrowth}, {"responsibilities", checkResp
 
 // Limits for types, which tend to grow with every feature. Packages have no such limit: see cohesion_test.go.
 const (
-	deepFields  = 20 // fields of a struct with those of the structs that it embeds
+	deepFields  = 20 // fields of a struct including embedded structs
 	typeMethods = 40 // methods of a type
 )
 

@@ -19,7 +19,7 @@ const (
 	directivePair = 30 // turns with the directives, and as many without (count)
 )
 
-// directiveSets are the flags that change the requests of an app in five ways, and those that take that back.
+// directiveSets are the flags that change the requests of an app in five ways, and the flags that undo the changes.
 func directiveSets() (with, without []string) {
 	return []string{"-header", "X-Frame-Options: DENY", "-header", "X-Powered-By:", "-request-header", "X-Tenant: eu", "-deny", "203.0.113.0/24", "-basic-auth", "ann:secret", "-redirect", "/old/*=/new/*"},
 		[]string{"-header", "", "-request-header", "", "-deny", "", "-basic-auth", "", "-redirect", ""}

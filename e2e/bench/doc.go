@@ -13,7 +13,7 @@
 // Errors: a run that could not be made is an error, and ends the program. A contender that fails its users is a result.
 //
 // Read main.go (what is run), isolate.go (a job in its own namespaces), job.go (one job), scenario.go (events under load), timing.go (starts, reloads),
-// cost.go (processor time, memory), restarts.go, logs.go, alone.go (an app that nobody runs), proxies.go (before which a load balancer stands),
+// cost.go (processor time, memory), restarts.go, logs.go, alone.go (an app without a supervisor), proxies.go (before which a load balancer stands),
 // server.go (what stands behind it), wrk.go, forward.go (what passing on costs), skew.go (uneven servers and work), lost.go (servers and workers that
 // die or stop), overload.go (more than can be served), rates.go (rising load), burst.go (many connections at once), directives.go (rules of sites),
 // http2.go, proxytables.go, report.go (RESULTS.md), tables.go, failures.go.

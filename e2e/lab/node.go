@@ -196,7 +196,7 @@ func (n *Node) RunBy(program string, args ...string) Result {
 	return n.RunIn(n.lab.dir, program, args...)
 }
 
-// RunIn is RunBy by an operator who stands in a folder.
+// RunIn is RunBy with a working directory.
 func (n *Node) RunIn(dir, program string, args ...string) Result {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

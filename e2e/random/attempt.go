@@ -21,7 +21,7 @@ type attempt struct {
 	cleanup []func()
 }
 
-// try carries out steps on servers of their own, and returns those that it took until something did not hold, what that was, and what the servers said.
+// try carries out steps on servers of their own, and returns the steps up to the first failed check, that check, and what the servers said.
 func try(t testing.TB, steps []Step) (taken []Step, said string, failed error) {
 	a := &attempt{TB: t}
 	over := make(chan struct{})

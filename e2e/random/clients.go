@@ -51,7 +51,7 @@ func (l loss) String() string {
 	return fmt.Sprintf("%s: %s to %s at %s, after %s: %s", l.app, l.by, l.server, l.begun.UTC().Format("15:04:05.000"), l.ended.Sub(l.begun).Round(time.Millisecond), l.what)
 }
 
-// clients are everybody who uses the apps, and what they have counted.
+// clients are all clients of the apps, and what they have counted.
 type clients struct {
 	lab   *lab.Lab
 	addrs map[string]string // by server
@@ -61,7 +61,7 @@ type clients struct {
 
 	mu      sync.Mutex
 	open    []string            // open are the servers that get new connections.
-	version map[string][]string // version are those that apps may answer with; apps that are not there are not asked.
+	version map[string][]string // version holds the versions that apps may answer with; apps that are not there are not asked.
 	unsent  int                 // unsent is the number of requests that were begun and are not sent yet (count).
 	sent    map[traffic]int
 	moved   int // moved is how often a client with a cookie came to another worker (count).

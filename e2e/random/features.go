@@ -14,9 +14,9 @@ import (
 // feature is an app that uses some of what the manual offers. Each is in use in every sequence.
 type feature struct {
 	name     string
-	settings map[string]any // settings are the keys of its app file, beside those that all have.
+	settings map[string]any // settings are the keys of its app file, beside the common keys.
 	env      map[string]string
-	workers  int           // workers are those that it begins with, on each server or with total in the cluster (count).
+	workers  int           // workers is the initial number of workers, on each server or with total in the cluster (count).
 	doors    []door        // doors are where clients reach it.
 	once     bool          // once means that no two workers may ever run at a time.
 	home     string        // home is the only server that may run it, "" = all may.

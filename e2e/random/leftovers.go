@@ -61,7 +61,7 @@ func (w *world) empty() error {
 	return errors.Join(out...)
 }
 
-// spareDescriptors are those that a node without apps may have more than before the first one, for each other server: eight connections in reserve each way (count).
+// spareDescriptors is how many more descriptors a node may hold after its last app is deleted, for each other server: eight connections in reserve each way (count).
 const spareDescriptors = 16
 
 func (w *world) descriptors(name string) error {

@@ -56,7 +56,7 @@ func (w *world) gone(name string) error {
 	return err
 }
 
-// connections are those of a process, for whoever has to find out what it waits for.
+// connections lists the sockets of a process, to show what it waits for.
 func connections(n *lab.Node, pid int) string {
 	all, _ := n.Command("ss", "-tnpH").Output()
 	var out strings.Builder
@@ -81,7 +81,7 @@ func command(pid int) string {
 	return strings.ReplaceAll(string(raw), "\x00", " ")
 }
 
-// descriptors are those that a server's node process has open, as the kernel calls them: files by their path, others by their kind.
+// descriptors lists what a server's node process has open, as the kernel calls them: files by their path, others by their kind.
 func descriptors(n *lab.Node) []string {
 	all, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.Inner()))
 	var out []string

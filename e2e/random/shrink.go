@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Check carries out steps. Where something does not hold, it looks for the fewest of them with which that is so, within a number of tries, and reports those.
+// Check carries out steps. Where something does not hold, it looks for the fewest of them with which that is so, within a number of tries, and reports that sequence.
 func Check(t testing.TB, steps []Step, tries int) {
 	t.Helper()
 	taken, said, failed := try(t, steps)

@@ -26,7 +26,7 @@ type state struct {
 type app struct {
 	version string // version is what its workers answer with.
 	former  string // former is the version that a rollback leads to.
-	workers int    // workers are those on each server, or with total in the cluster (count).
+	workers int    // workers is the number of workers on each server, or with total in the cluster (count).
 	stopped bool
 }
 

@@ -18,11 +18,11 @@ import (
 // stopping is how long a server may take to stop in order: what is open gets the drain time, workers the time to end, and a busy machine some more; it is less than twice the drain time.
 const stopping = drain + ending + 4*time.Second
 
-// world is one run: servers, what they should be, and everybody who uses them.
+// world is one run: servers, what they should be, and their clients.
 type world struct {
 	t       testing.TB
 	lab     *lab.Lab
-	dir     string // dir holds programs, app files, and the notes of those that may run only once.
+	dir     string // dir holds programs, app files, and the notes of programs that may run only once.
 	binary  string // binary is what servers are upgraded to: the same program under another name.
 	names   []string
 	nodes   map[string]*lab.Node

@@ -278,7 +278,7 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-// Whoever is refused is in the log, however many others are, and however often it happens; and nobody can fill it.
+// The log names every refused caller, however many there are. No caller can fill it.
 func TestRefusalsAreRecorded(t *testing.T) {
 	k := &keeping{}
 	entry := func(who, app string) AuditEntry {

@@ -147,7 +147,7 @@ func (s *Server) finish(rec *draft, value any, err error) {
 	s.access.Record(e)
 }
 
-// Bounds of what is recorded of callers who are turned away. The first refusal of each kind is recorded at once, and those that follow within the pause as one entry with
+// Bounds of the records of refused callers. The first refusal of each kind is recorded at once, and further ones within the pause as one entry with
 // their number.
 const (
 	refusalPause = time.Second
@@ -166,12 +166,12 @@ type refusals struct {
 // repeated is a refusal that was recorded a moment ago.
 type repeated struct {
 	caller string
-	last   AuditEntry // the newest of those since; zero = there are none
-	since  uint64     // how many those are
+	last   AuditEntry // the newest refusal since then; zero = there are none
+	since  uint64     // the number of these refusals
 	timer  *time.Timer
 }
 
-// take records a refusal, now or with those that follow.
+// take records a refusal, now or together with the next ones.
 func (r *refusals) take(e AuditEntry, record func(AuditEntry)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

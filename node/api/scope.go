@@ -72,7 +72,7 @@ func (a Apps) shownTo(c Caller) Apps {
 	return out
 }
 
-// Apps returns those of the named apps that exist. The node asks no other server.
+// Apps returns the named apps that exist. The node asks no other server.
 func (c *Client) Apps(ctx context.Context, names []string) (Apps, error) {
 	scope := Only(names...)
 	apps, err := Ask(ctx, c, OpApps, scope)

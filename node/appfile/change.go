@@ -41,7 +41,7 @@ func (n *noted) IsBoolFlag() bool {
 	return ok && b.IsBoolFlag()
 }
 
-// Changing returns the same flags as a change of an app. Its paths must be those of this machine.
+// Changing returns the same flags as a change of an app. Its paths must exist on this machine.
 func (f *Flags) Changing(app spec.App) (*Flags, error) {
 	out := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 	app = app.Clone()
@@ -228,7 +228,7 @@ func (f *Flags) commandOver(c *choices, p programs) (warnings []Warning, err err
 // beside are the flags that count beside an app file, and say what an app is from then on.
 func beside() []string { return []string{"namespace", "user", "group", "watch", "ignore-watch"} }
 
-// Typed are the flags beside an app file that hold for its apps, "user=www-data": those of this command line, and of the ones before what it does not mention.
+// Typed are the flags beside an app file that hold for its apps, "user=www-data": the flags of this command line, and earlier ones that it does not override.
 func (f *Flags) Typed(before []string) (out []string) {
 	for _, word := range before {
 		if name, _, _ := strings.Cut(word, "="); f == nil || !f.Says(name) {

@@ -118,7 +118,7 @@ func (d *draft) layProfile() error {
 	return d.variables(d.profile.set)
 }
 
-// Variables on a command line, each an option of its own: those that are not mentioned stay as an app has them.
+// Variables on a command line, each an option of its own: the app keeps all other variables.
 
 // variables lays what flags say over the variables of the app. One that was secret is plain now, or the other way round, where they say so.
 func (c *choices) variables(plain, secret []string) (err error) {

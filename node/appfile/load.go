@@ -29,7 +29,7 @@ type Source struct {
 	// NamesOnly leaves the apps unchecked, and empty but for their names: whoever stops or deletes them may have removed their scripts.
 	NamesOnly bool
 	Cluster   Cluster // Cluster is what is known of the cluster that the file is read for.
-	// Keys is told which keys each app has in the file, in the form name_of_key; nil = nobody.
+	// Keys is told which keys each app has in the file, in the form name_of_key; it may be nil.
 	Keys  func(app string, keys []string)
 	Cores int // Cores is what a negative number of instances is taken from; 0 for the cores usable here.
 }

@@ -159,7 +159,7 @@ func each[T any](read func(string) ([]T, error), field *[]T) flagSetter {
 	}
 }
 
-// variableFlag adds what a flag says of one variable of many. Those that the app has stay: see variablesOver.
+// variableFlag adds what a flag says of one variable of many. The app keeps its other variables: see variablesOver.
 func variableFlag(field *[]string) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
 		set.Func(name, usage, func(word string) error {

@@ -10,7 +10,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// ruleOptions say who may ask, and what is changed in requests and answers: for a whole site, or for one of its locations.
+// ruleOptions say which clients have access, and what is changed in requests and answers: for a whole site, or for one of its locations.
 func ruleOptions(r *spec.Rules) []Option {
 	return []Option{
 		{Keys: "headers", Flags: "header", Usage: "`field` of answers, like 'X-Frame-Options: DENY'; 'Name:' takes one away, '+Name: value' adds one; repeat it for more",
@@ -196,7 +196,7 @@ func pagesOf(v value) (map[string]string, error) {
 // fromFile is the name, among users, whose password is the path of the file that has them all: see choices.readUsers.
 const fromFile = ""
 
-// usersOf reads users with their passwords: an object, lines as htpasswd writes them, or the path of a file with those.
+// usersOf reads users with their passwords: an object, lines as htpasswd writes them, or the path of a file with such lines.
 func usersOf(v value) (map[string]string, error) {
 	users, err := usersIn(v)
 	for user, password := range users {
@@ -263,7 +263,7 @@ func userFlag(field *map[string]string) flagSetter {
 	}
 }
 
-// files makes the paths absolute that rules name, and reads the users of those that name a file. Both start at dir.
+// files makes the paths absolute that rules name, and reads the users of rules that name a file. Both start at dir.
 func (c *choices) files(w *spec.Web, dir string) error {
 	*w = w.Moved(func(p string) string { return p }) // a copy: the values of flags are read more than once
 	for _, pages := range w.Pages() {

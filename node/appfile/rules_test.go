@@ -113,7 +113,7 @@ func TestWrongRules(t *testing.T) {
 	}
 }
 
-// Paths and locations begin in three ways; locations may also be names, wherever those are.
+// Paths and locations begin in three ways; locations may also be names, at any depth.
 func TestBeginnings(t *testing.T) {
 	dir := place(t)
 	apps, warnings, err := load(t, dir, "ecosystem.json", `{"apps": [{"script": "server.js", "hosts": "a.test", "paths": ["/a/*", "/b*", "=/c", "/d/"], "locations": {"/a/x/*": {}, "/B%20b*": {}, "=/c": {}, ".* *.PHP": {"deny": "all"}}}]}`)

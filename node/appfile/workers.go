@@ -115,7 +115,7 @@ func tags(field *map[string]string) setter {
 	return setter{flag: func(set *flag.FlagSet, name, usage string) {
 		begun := false
 		set.Func(name, usage, func(word string) error {
-			if !begun { // it replaces those that an app has
+			if !begun { // it replaces the app's values
 				begun, *field = true, make(map[string]string)
 			}
 			if word == "" {

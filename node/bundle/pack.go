@@ -36,7 +36,7 @@ type Source struct {
 	Keep func(ctx context.Context, chunks []Chunk) error
 	// Cache is a file that remembers the chunks of Dir from one call to the next; empty = none. It needs Missing.
 	Cache string
-	// Missing returns those of the chunks that Keep has to be given again.
+	// Missing returns the chunks that Keep has to be given again.
 	Missing func(ctx context.Context, names []Name) ([]Name, error)
 	// Progress is told how far it is, one call at a time; nil = nobody.
 	Progress func(done, total int64)

@@ -96,7 +96,7 @@ func list(dir string, patterns []string) (*folder, error) {
 	return f, err
 }
 
-// isDataFolder reports whether a folder is that of a node, as somebody has it who tries meshnode in the project's folder.
+// isDataFolder reports whether a folder is a node's data folder. Users get one when they try meshnode in the project's folder.
 func isDataFolder(dir string) bool {
 	for _, name := range []string{"identity.json", "raft"} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
@@ -188,7 +188,7 @@ func readSmall(name string) ([]byte, error) {
 	return plaintext.Of(text), err
 }
 
-// lines are those of the ignore file and of the command line, without what stands around them.
+// lines come from the ignore file and the command line, trimmed.
 func lines(text string, more []string) (out []string) {
 	for _, line := range append(strings.Split(text, "\n"), more...) {
 		out = append(out, strings.ReplaceAll(strings.TrimSpace(line), "!/", "!"))

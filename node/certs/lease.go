@@ -29,7 +29,7 @@ type lease struct {
 	done  chan struct{} // closed when it is not renewed any more
 }
 
-// Lock waits until nobody else has the lock.
+// Lock waits until the lock is free.
 func (s *storage) Lock(ctx context.Context, name string) error {
 	l := &lease{token: rand.Text(), done: make(chan struct{})}
 	changes := s.cluster.Store.Watch(ctx)

@@ -25,7 +25,7 @@ const (
 	lastRetry      = 6 * time.Hour // after a refusal: CAs allow few orders an hour that fail
 	weary          = 40            // failures in a row, after some ten days: then a host is tried once a day, which Let's Encrypt allows for ever
 	weariedTry     = 24 * time.Hour
-	lastOutageTry  = time.Hour // the CA has no work with it, and nobody should wait for long once it is back
+	lastOutageTry  = time.Hour // the attempt costs the CA nothing, and sites should not wait long once it is back
 	faultsOfServer = 500       // and above: the states of HTTP with which a server speaks of itself
 )
 

@@ -24,7 +24,7 @@ func (t *Terminator) list(context.Context, api.Request, api.None) ([]api.Certifi
 	known, _ := t.read(c)
 	out, served := t.lacking(c, known), tableOf(c, known)
 	for _, k := range known {
-		if k.pair != nil && (k.imported() || k.of(c) || served.find(k.names[0], nil) == k.pair) { // those of a former CA wait for its return
+		if k.pair != nil && (k.imported() || k.of(c) || served.find(k.names[0], nil) == k.pair) { // the entries of a former CA wait for its return
 			one := shown(k, now)
 			one.Error = t.failure(c, one.Name)
 			out = append(out, one)

@@ -19,7 +19,7 @@ import (
 const (
 	allowance = 5
 	refill    = 12 * time.Minute
-	reserve   = 2 // of them are left for an operator who has mended something
+	reserve   = 2 // of them are left for a retry after the operator's fix
 )
 
 // triesPrefix begins the names of secrets that say how it stands with a host at a CA; behind it stand the CA and the host.

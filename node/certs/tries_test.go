@@ -88,7 +88,7 @@ func TestLimitOfTheCA(t *testing.T) {
 	}
 }
 
-// TestExternalAccount is a CA that makes accounts only for those who have one with its operator.
+// TestExternalAccount is a CA that makes accounts only for customers of its operator.
 func TestExternalAccount(t *testing.T) {
 	const host, key = "shop.example.com", "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"
 	if !own(t, host) {
@@ -118,7 +118,7 @@ func TestExternalAccount(t *testing.T) {
 	}
 }
 
-// TestAnotherCA goes from one CA to another and back, as an operator does who tries things with one for tests.
+// TestAnotherCA goes from one CA to another and back, as operators do with a staging CA.
 func TestAnotherCA(t *testing.T) {
 	a, _ := leading(alone(t))
 	const host = "shop.example.com"

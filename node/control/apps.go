@@ -120,7 +120,7 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	return changed, nil
 }
 
-// withFiles refuses an app whose files are not there. Of those that were deployed it notes who did it.
+// withFiles refuses an app whose files are not there. For a deployed app it records the operator.
 func (c *apps) withFiles(ctx context.Context, app spec.App) (spec.App, error) {
 	if app.Bundle.IsZero() {
 		if fi, err := os.Stat(app.Dir); err != nil || !fi.IsDir() {

@@ -18,7 +18,7 @@ import (
 type records struct {
 	base
 	audit *audit.Log
-	// refused has the changes that callers may not make: they must not drive out those that were made.
+	// refused has the changes that callers may not make: they must not displace the accepted changes.
 	refused *audit.Log
 }
 

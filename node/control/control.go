@@ -67,7 +67,7 @@ type Control struct {
 // ErrLeft ends a node that has left its cluster.
 var ErrLeft = errors.New("left the cluster")
 
-// Names of the audit log in the data folder: changes, and those that were refused because of who asked.
+// Names of the audit log in the data folder: changes, and changes that the caller's role forbade.
 const (
 	auditFile   = "audit.log"
 	refusedFile = "refused.log"

@@ -161,7 +161,7 @@ func (e *sharedSocket) rename() bool {
 	if !e.is(spareName(e.path)) {
 		return false
 	}
-	_ = e.link(spareName(e.path), e.path) // a name that is taken stays; if the folder is gone too, nobody can connect
+	_ = e.link(spareName(e.path), e.path) // a name that is taken stays; if the folder is gone too, no client can connect
 	return true
 }
 

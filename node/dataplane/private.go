@@ -94,7 +94,7 @@ func (f first) private() bool {
 	return f.address == "localhost" || err == nil && a.IsLoopback()
 }
 
-// intended is the port at which an app is to serve its clients, 0 = nobody has said so.
+// intended is the port at which an app is to serve its clients, 0 = not configured.
 func intended(app spec.App) int {
 	if port, err := strconv.Atoi(app.Env["PORT"]); err == nil {
 		return port
@@ -108,7 +108,7 @@ func intended(app spec.App) int {
 	return 0
 }
 
-// A program that served its clients itself listens on port 80 or 443. Once its app has hosts those are the ports of all sites, and what comes there for the app is handed to its workers: they
+// A program that served its clients itself listens on port 80 or 443. Once its app has hosts, these ports belong to all sites, and what comes there for the app is handed to its workers: they
 // are told that they have the port, and the address of their own is not opened.
 
 // public reports whether a port that an app wants is one of all sites, on which its own hosts are served.
@@ -129,7 +129,7 @@ type sitePorts struct{ *routes }
 
 // stand has a worker listen on a port of all sites.
 func (r sitePorts) stand(k listenKey, port int) (netip.AddrPort, error) {
-	if r.cluster.State().Apps[k.app].Web.TLS == spec.TLSPassthrough { // clients who speak TLS with the workers are placed as those of a listener
+	if r.cluster.State().Apps[k.app].Web.TLS == spec.TLSPassthrough { // clients that speak TLS with the workers are placed like a listener's clients
 		if _, err := r.open(k, "127.0.0.1", 0, false); err != nil {
 			return netip.AddrPort{}, err
 		}

@@ -149,7 +149,7 @@ func (q *requests) Peer(stream net.Conn) {
 	q.engine.Serve(web.Arrival{Side: side, Peer: cmp.Or(mux.NameOf(stream), "a peer"), Over: func() {}})
 }
 
-// connections is the number of those with requests (count): of clients, and of peers, which the proxy does not know of.
+// connections is the number of HTTP connections (count): of clients, and of peers, which the proxy does not know of.
 func (q *requests) connections() int64 {
 	return int64(q.engine.Stats().Open)
 }

@@ -192,7 +192,7 @@ func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 		return nodeipc.Reply{Errno: -int(errno(err))}
 	}
 	var own *os.File
-	if !sites { // whose clients are those of all apps
+	if !sites { // serves the clients of all apps
 		own = r.ownSocket(w, q)
 	}
 	r.mu.Lock()

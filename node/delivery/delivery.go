@@ -149,7 +149,7 @@ func (d *Delivery) follow(ctx context.Context, c *spec.Cluster, work *sync.WaitG
 	}
 }
 
-// Prepared returns an app as a worker that is to start now runs it here: with the paths of its files on this server. ok is false while those have not arrived.
+// Prepared returns an app as a worker that is to start now runs it here: with the paths of its files on this server. ok is false until the files have arrived.
 func (d *Delivery) Prepared(app spec.App) (_ spec.App, ok bool) {
 	if app.Bundle.IsZero() {
 		return app, true

@@ -10,7 +10,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// What an app has written into the folder of a release is gone with that, unless somebody saw the warning and named it in shared_paths. So it is kept when the folder is
+// What an app has written into the folder of a release is removed with the folder, unless the operator saw the warning and named it in shared_paths. So it is kept when the folder is
 // removed, for whoever misses it later.
 
 // leftFolder is where, in the data folder: by project and release.

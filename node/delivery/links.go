@@ -186,7 +186,7 @@ func (s *place) first(former, name string, either bool) error {
 	return s.in.Move(s.name, s.keeps, s.kept)
 }
 
-// isFolder guesses what a path is that nobody has made yet: one with an ending is a file, and the app's to make.
+// isFolder guesses the type of a path that does not exist yet: one with an ending is a file, and the app's to make.
 func isFolder(name string) bool {
 	return filepath.Ext(strings.TrimPrefix(name, ".")) == "" && !strings.HasPrefix(name, ".env")
 }
@@ -225,7 +225,7 @@ func (s *place) take(former, name string) error {
 	defer in.Close()
 	was := *s
 	was.in, was.name = in, filepath.Base(inside)
-	if what := kind(in, was.name); in.Trusted() && (what == unix.S_IFREG || what == unix.S_IFDIR) { // a link does not tell whose files those are
+	if what := kind(in, was.name); in.Trusted() && (what == unix.S_IFREG || what == unix.S_IFDIR) { // a link does not tell which app owns the files
 		return was.adopt()
 	}
 	return nil
@@ -280,5 +280,5 @@ func kind(in *rights.Folder, name string) uint32 {
 
 func has(in *rights.Folder, name string) bool { return kind(in, name) != 0 }
 
-// beside is a name for what is on its way to or from a path. It begins with a dot, as those of apps do.
+// beside is a name for what is on its way to or from a path. It begins with a dot, as the hidden files of apps do.
 func beside(name, what string) string { return "." + strings.TrimPrefix(name, ".") + "." + what }

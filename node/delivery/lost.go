@@ -40,7 +40,7 @@ func (d *Delivery) lost(old release, shared []string) []string {
 	return out
 }
 
-// written are the files that the app has written into the folder of a release, beside those that are shared.
+// written are the files that the app has written into the folder of a release, except shared files.
 func (d *Delivery) written(old release, shared []string) (out []string) {
 	if old.dir == "" {
 		return nil

@@ -29,7 +29,7 @@ type sharer struct {
 	paths     []string
 }
 
-// sharers are those of the releases that the configuration knows. Nothing else needs them, so they are found anew with each configuration.
+// sharers covers the releases that the configuration knows. Nothing else needs them, so they are found anew with each configuration.
 func (d *Delivery) sharers(c *spec.Cluster) []sharer {
 	if c == d.sharedBy.of {
 		return d.sharedBy.all

@@ -98,7 +98,7 @@ func hasBundles(c *spec.Cluster, app spec.App) bool {
 		slices.ContainsFunc(c.History[app.Name], func(p spec.Past) bool { return !p.App.Bundle.IsZero() })
 }
 
-// unneeded returns the former releases whose folders are here and may go, those of each app from the newest on.
+// unneeded returns the former releases whose folders are here and may go, newest first for each app.
 func (d *collector) unneeded(c *spec.Cluster) (out []spec.App) {
 	needed, _ := d.needed(c)
 	for _, history := range c.History {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestVirtualEnvironments moves those that were made in a developer's folder, and leaves all other files as they are.
+// TestVirtualEnvironments moves environments that were made in a developer's folder, and leaves all other files as they are.
 func TestVirtualEnvironments(t *testing.T) {
 	dir, will := t.TempDir(), "/srv/releases/shop/1"
 	deep := "/srv/" + strings.Repeat("long/", 30) + "1"

@@ -41,7 +41,7 @@ type Options struct {
 type Doctor struct {
 	o        Options
 	room     chan struct{} // one place for each question that is being answered
-	disk     chan struct{} // one place for who looks at files, which may take for ever
+	disk     chan struct{} // admits one file check at a time, because a check may hang
 	scanning chan struct{} // the same for the search for local data
 }
 

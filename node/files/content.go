@@ -20,7 +20,7 @@ type content struct {
 	text bool   // all of it is UTF-8
 }
 
-// contents are those of the files that were served last, by what changes whenever a file does.
+// contents caches the files that were served last, by what changes whenever a file does.
 type contents struct {
 	mu    sync.Mutex
 	known map[change]content

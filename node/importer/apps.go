@@ -69,7 +69,7 @@ func (s *sites) apps() []app {
 	return t.built
 }
 
-// others says what becomes of names that no site has. NGINX gives those to its first site.
+// others says what becomes of names that no site has. NGINX gives such names to its first site.
 func (t *town) others() {
 	if len(t.hosts) > 0 && !t.seen.rest && !slices.Contains(t.hosts, "") {
 		t.notes.know(directive{name: t.all[0].from.name, at: t.all[0].from.at}, "requests for other names, or for an address, get 404, and not the first site")
@@ -96,7 +96,7 @@ func (t *town) hidden() {
 	}
 }
 
-// plainness puts sites in plain text behind those with TLS: clients of the former are sent to the latter.
+// plainness puts sites in plain text behind sites with TLS: clients of the former are sent to the latter.
 func plainness(s site) int {
 	if s.tls == spec.TLSOff {
 		return 1
@@ -149,7 +149,7 @@ func larger(a, b int64) int64 {
 	return max(a, b)
 }
 
-// above is who has what is around a beginning of paths, the nearest first; nil for nobody.
+// above lists the services that enclose a path prefix, the nearest first; nil means none.
 func (t *town) above(host, path string) *route {
 	var nearest *route
 	for _, p := range slices.Sorted(maps.Keys(t.owners[host])) {
@@ -160,7 +160,7 @@ func (t *town) above(host, path string) *route {
 	return nearest
 }
 
-// closed gives paths that nobody may ask for to the service around them. Where there is none, they are refused anyway.
+// closed gives forbidden paths to the service around them. Where there is none, they are refused anyway.
 func (t *town) closed() {
 	for _, host := range t.hosts {
 		for _, path := range slices.Sorted(maps.Keys(t.owners[host])) {

@@ -169,7 +169,7 @@ func (v *caddySite) certificate(d directive) {
 	}
 }
 
-// clients reads who must show a certificate.
+// clients reads which clients must show a certificate.
 func (v *caddySite) clients(d directive) {
 	for _, c := range d.block {
 		if file := c.last(); c.name == "trusted_ca_cert_file" || c.name == "trust_pool" && c.arg(0) == "file" && len(c.args) > 1 {

@@ -121,7 +121,7 @@ func (v *caddySite) below(w where, patterns []string) where {
 	return w
 }
 
-// bound reads where a site listens: at one address of the server only those come who reach that.
+// bound reads where a site listens: one address of the server admits only the clients that reach it.
 func (v *caddySite) bound(all []directive) {
 	for _, d := range all {
 		if d.name != "bind" && d.name != "default_bind" {
@@ -322,7 +322,7 @@ func (v *caddySite) files(d directive, w where) {
 		return
 	}
 	if w.part != "" {
-		return // the files are those of the site, and are found without it
+		return // the files belong to the site, and are found without it
 	}
 	to := v.folder(path.Clean(w.root))
 	to.single = to.single || w.spa

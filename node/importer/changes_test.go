@@ -14,7 +14,7 @@ var collection = map[string]int{
 	"docker.caddy": 2, "handle-path.caddy": 0, "matchers.caddy": 2, "one-line.caddy": 0, "php.caddy": 1, "redirect.caddy": 0, "snippets.caddy": 1, "spa.caddy": 0, "staff.caddy": 0, "tools.caddy": 0, "wildcard.caddy": 1,
 }
 
-// Who moves from NGINX or Caddy has at most two things to do in three of four cases.
+// In three of four cases, a move from NGINX or Caddy leaves at most two manual steps.
 func TestChangesByHand(t *testing.T) {
 	few := 0
 	for name, want := range collection {

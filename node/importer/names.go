@@ -41,7 +41,7 @@ func nameLetter(r rune) rune {
 // number gives each program a port of its own on a server, which is the one that it has where it can be.
 func (t *town) number(all []app) {
 	taken := map[int]string{}
-	for _, s := range t.services { // those that are on one server already keep theirs
+	for _, s := range t.services { // programs that are already on one server keep theirs
 		for _, addr := range s.addrs {
 			if hostOf(addr) == "" && portOf(addr) > 0 {
 				taken[portOf(addr)] = ""

@@ -32,7 +32,7 @@ type scope struct {
 	root  string
 	tries directive // try_files
 	vars  map[string]string
-	said  map[string][]directive // those that a block takes over as a whole, where it has none of them itself: see heirloom
+	said  map[string][]directive // directives that a block inherits as a whole, if it has none of them itself: see heirloom
 }
 
 // heirloom is the name under which a directive is handed on to the blocks within; empty for what is not.

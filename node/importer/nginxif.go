@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// filters are conditions on requests that somebody makes up: they keep out robots and mistakes, and guard nothing.
+// filters are conditions on values that any client can forge: they keep out robots and mistakes, and guard nothing.
 var filters = regexp.MustCompile(`\$(http_user_agent|request_method|request_uri|uri|args|arg_\w+|query_string|http_referer|invalid_referer|bad_\w+|http_x_forwarded_proto|https|scheme|host|http_host|http_upgrade|http_accept\w*|http_origin|http_cookie|is_mobile|content_type|request_filename|document_root\S*|remote_user)`)
 
-// condition reads an if. Those that Certbot writes, and others that lead to https, say what happens by itself. It reports whether the requests of the location have been given to a program.
+// condition reads an if. Conditions that Certbot writes, and others that lead to https, say what happens by itself. It reports whether the requests of the location have been given to a program.
 func (v *server) condition(d directive, s scope, l location) (done bool) {
 	test := strings.Trim(strings.Join(d.args, " "), "() ")
 	for _, c := range d.block {

@@ -13,7 +13,7 @@ import (
 type location struct {
 	from  directive
 	path  string // its beginning, as covers has it
-	names string // of files and folders, where those count and no path
+	names string // of files and folders, if names match instead of a path
 	part  string // why only some requests of the path are meant; empty = all are
 	strip bool   // the app gets paths without the beginning
 }
@@ -54,7 +54,7 @@ func (v *server) ours(l location) bool {
 	return strings.HasPrefix(l.path, "/.well-known/acme-challenge") || v.errorPage(strings.TrimPrefix(l.path, "="))
 }
 
-// passedOver reports whether a route gets no requests: NGINX prefers regular expressions to beginnings, however long those are.
+// passedOver reports whether a route gets no requests: NGINX prefers regular expressions to prefixes of any length.
 func (v *server) passedOver(r route) bool {
 	if how := r.from.arg(0); r.from.name != "location" || how == "^~" || strings.HasPrefix(how, "=") || strings.HasPrefix(how, "~") {
 		return false
@@ -182,7 +182,7 @@ func (v *server) add(l location, to *service, r rules, around scope) {
 		return
 	}
 	keys := r.beside(v.rules(around))
-	if l.part != "" && r.guarded() { // others may be refused as well, and nobody gets in who did not
+	if l.part != "" && r.guarded() { // others may be refused as well, and no refused client gains access
 		if l.names == "" {
 			v.routes = append(v.routes, route{path: l.path, to: to, rules: r, from: l.from})
 			return
@@ -295,7 +295,7 @@ func (v *server) served(l location, s, around scope) {
 		}
 	case !strings.HasPrefix(s.root, "/"):
 		v.notes.add(directive{name: "root", args: []string{s.root}, at: l.from.at}, whyFolder)
-	case l.part != "" && !r.guarded(): // the files are those of the site, and are found without it
+	case l.part != "" && !r.guarded(): // the files belong to the site, and are found without it
 	default:
 		to := v.sites.folder(path.Clean(s.root))
 		to.scripts = to.scripts || v.scripts()

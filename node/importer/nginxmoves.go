@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// pages are the files that the server answers errors with. Those that come with NGINX are gone with it.
+// pages are the files that the server answers errors with. NGINX's own pages are left out.
 func (v *server) pages(s scope) map[string]string {
 	found := map[string]string{}
 	for _, d := range s.said["error_page"] {

@@ -77,7 +77,7 @@ func texts(re *syntax.Regexp) (out []string, exact bool) {
 // ahead are conditions on what follows, which Go does not know. The usual one leaves out .well-known, as names with a dot do anyway.
 var ahead = regexp.MustCompile(`\(\?[!=][^()]*(\([^()]*\))?[^()]*\)`)
 
-// meant finds out which requests a regular expression is for: those below some paths, or those with some names in their path. It is exact where no others are among them.
+// meant finds out which requests a regular expression is for: requests below some paths, or with some names in their path. It is exact where no others are among them.
 func meant(pattern string) (paths, names []string, exact bool) {
 	exact = true
 	plain := ahead.ReplaceAllStringFunc(pattern, func(found string) string {

@@ -22,7 +22,7 @@ func (v *server) rules(s scope) rules {
 	return r
 }
 
-// guards reads who may come. What no key can say leaves the part closed.
+// guards reads the access rules. What no key can say leaves the part closed.
 func (v *server) guards(s scope, r *rules) {
 	var all []judgement
 	for _, d := range s.said["allow"] {
@@ -56,7 +56,7 @@ func (v *server) guards(s scope, r *rules) {
 	}
 }
 
-// shut keeps all clients out until the operator has decided who may come.
+// shut keeps all clients out until the operator has set the access rules.
 func (v *server) shut(r *rules, d directive) {
 	r.closed = d.name
 	v.notes.add(d, whyClosed)
@@ -127,7 +127,7 @@ func (v *server) answered(s scope, r *rules) {
 	}
 }
 
-// field sets a field to a value that is the same for all requests. Those that tell of the old server's cache are of no use here.
+// field sets a field to a value that is the same for all requests. Fields that describe the old server's cache are of no use here.
 func (v *server) field(d directive, to *fields, name, value string) {
 	value = v.constant(value)
 	switch lower := strings.ToLower(name); {

@@ -226,7 +226,7 @@ func (v *server) answer(d directive, l location) {
 	}
 }
 
-// errorPage reports whether nobody but NGINX asks for a path.
+// errorPage reports whether only NGINX asks for a path.
 func (v *server) errorPage(path string) bool {
 	return slices.ContainsFunc(v.block, func(d directive) bool { return d.name == "error_page" && d.last() == path })
 }

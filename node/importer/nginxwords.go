@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// closing are the directives of NGINX that keep clients out in a way that no key has: what they guard stays closed until the operator has decided who may come.
+// closing are the directives of NGINX that keep clients out in a way that no key has: what they guard stays closed until the operator has set the access rules.
 const closing = "auth_request auth_jwt auth_jwt_require auth_digest auth_ldap auth_pam limit_except access_by_lua_block access_by_lua_file js_access"
 
-// nginxReasons has every directive of NGINX that people use, with what is said of it. Those without a reason are read elsewhere, happen by themselves, or have no meaning here.
+// nginxReasons has every directive of NGINX that people use, with what is said of it. Directives without a reason are read elsewhere, happen by themselves, or have no meaning here.
 func nginxReasons() reasons {
 	r := reasons{}
 	r.because(`accept_mutex access_log aio charset client_body_buffer_size client_body_temp_path client_body_timeout client_header_buffer_size
@@ -46,7 +46,7 @@ func nginxReasons() reasons {
 		autoindex_localtime autoindex_format fastcgi_param fastcgi_index fastcgi_split_path_info fastcgi_buffers fastcgi_buffer_size fastcgi_read_timeout fastcgi_intercept_errors
 		fastcgi_connect_timeout fastcgi_send_timeout fastcgi_busy_buffers_size fastcgi_temp_file_write_size uwsgi_param uwsgi_read_timeout uwsgi_send_timeout uwsgi_buffering
 		proxy_ssl_certificate proxy_ssl_certificate_key proxy_ssl_name proxy_ssl_protocols proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify
-		grpc_set_header grpc_read_timeout grpc_send_timeout`, "") // those beside them say it
+		grpc_set_header grpc_read_timeout grpc_send_timeout`, "") // the neighbouring directives say it
 	r.known("proxy_cache fastcgi_cache", "answers are not kept on the server; browsers and CDNs keep them as Cache-Control says")
 	r.known("limit_rate limit_rate_after", "answers go out as fast as clients take them")
 	r.known("http3 http3_hq quic_retry", knowHTTP3)

@@ -48,7 +48,7 @@ func (n *notes) keep(d directive, done bool, why string, args []any) {
 	}
 }
 
-// sorted are the notes as their directives stand in the files, those first that ask for something.
+// sorted are the notes as their directives stand in the files, notes that need action first.
 func (n *notes) sorted() []Note {
 	slices.SortStableFunc(n.all, func(a, b Note) int {
 		if a.Done != b.Done {

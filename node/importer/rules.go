@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// rules are the keys that a site has for its requests, or for those of one location.
+// rules are the keys that a site has for its requests, or for one location.
 type rules struct {
 	strip       bool
 	allow, deny []string
-	auth        string            // who has a password, as an app file names them; empty = none is asked for
+	auth        string            // the users with a password, as an app file names them; empty = none is asked for
 	closed      string            // what kept some clients out in a way that no key has, so that the part stays closed; empty = nothing did
 	answers     fields            // changes to what clients get
 	asked       fields            // changes to what the app gets
@@ -32,7 +32,7 @@ type entry struct {
 // fields are changes to the head of a message, in their order: names with their values, of which an empty one takes the field away.
 type fields []entry
 
-// set changes a field. A name that begins with + is added to those that are there.
+// set changes a field. A name that begins with + is added to the existing fields.
 func (f *fields) set(name, value string) {
 	for i, one := range *f {
 		if strings.EqualFold(one.key, name) {
@@ -122,7 +122,7 @@ func (f fields) beside(others fields) fields {
 	return slices.DeleteFunc(slices.Clone(f), func(one entry) bool { return slices.Contains(others, one) })
 }
 
-// shared takes out the changes to fields that some of the others say nothing of: for those they must not hold.
+// shared takes out the changes to fields that some of the others say nothing of: the changes must not apply there.
 func (f fields) shared(others []fields) (all, own fields) {
 	for _, one := range f {
 		if slices.ContainsFunc(others, func(o fields) bool { _, ok := o.named(one.key); return !ok }) {
@@ -143,7 +143,7 @@ type judgement struct {
 // lists turns judgements of which the first that fits counts into lists in which the smallest network does. A network within one that was judged before says nothing.
 func lists(all []judgement) (allow, deny []string) {
 	var known []netip.Prefix
-	open := true // for those that are in no network
+	open := true // for clients outside all listed networks
 	for _, j := range all {
 		if j.network == "all" {
 			open = j.in
@@ -180,7 +180,7 @@ func networkOf(word string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, a.BitLen()), err == nil
 }
 
-// pagesText is pages by their statuses as an app file has them, those of one file together.
+// pagesText is pages by their statuses as an app file has them, grouped by file.
 func pagesText(pages map[string]string) string {
 	byFile := map[string][]string{}
 	for _, status := range slices.Sorted(maps.Keys(pages)) {

@@ -106,7 +106,7 @@ func (a app) writeSite(line func(string, ...any)) {
 	}
 }
 
-// isolated reports whether nobody but the old server reached the program.
+// isolated reports whether only the old server reached the program.
 func (a app) isolated() bool {
 	return !a.to.filesOnly() && hostOf(a.to.addrs[0]) != "" && !strings.ContainsAny(hostOf(a.to.addrs[0]), ".:")
 }

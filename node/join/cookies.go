@@ -29,7 +29,7 @@ func (k *Keyring) Cookies() [][]byte {
 	return *k.cookies.all.Load()
 }
 
-// deriveCookies has Cookies follow the keys. The lock is held, or nobody else has the keyring yet.
+// deriveCookies has Cookies follow the keys. The lock is held, or the keyring is not shared yet.
 func (k *Keyring) deriveCookies() {
 	use, also := k.both()
 	all := [][]byte{use.Cookies()}

@@ -44,7 +44,7 @@ func at(path string) string {
 	return " at " + path
 }
 
-// Kept names those passwords, as spec.App.Secrets does, that an app has already.
+// Kept names the passwords, as spec.App.Secrets does, that an app has already.
 func Kept(app spec.App, values map[string]string) (out []string) {
 	had := app.Web.Passwords()
 	for _, name := range slices.Sorted(maps.Keys(values)) {

@@ -14,7 +14,7 @@
 //
 // Concurrency: all functions may be called by several goroutines.
 //
-// Errors: those of package os, with the path.
+// Errors: as in package os, with the path.
 //
 // Files in reading order: user.go (whose rights), folder.go (a directory, and what is done in it), walk.go (the way there), paths.go (operations by
 // absolute path), tree.go (files of a site), peek.go (for event loops).

@@ -138,7 +138,7 @@ func (d *Folder) linked(s *unix.Stat_t, flags int) error {
 	return nil
 }
 
-// Make makes a folder that belongs to a user and a group; -1 = to who makes it. One that is there stays as it is.
+// Make makes a folder that belongs to a user and a group; -1 = to the calling process. One that is there stays as it is.
 func (d *Folder) Make(name string, mode fs.FileMode, owner, group int) error {
 	err := d.as.Do(func() error { return unix.Mkdirat(d.fd, name, uint32(mode.Perm())) })
 	if errors.Is(err, unix.EEXIST) {

@@ -59,7 +59,7 @@ func linked(t *testing.T, to, at string, user int) {
 	}
 }
 
-// A site's files are read with the rights of the app's user, or of who has made the links on the way; and so a second time, when the folder is known.
+// A site's files are read with the rights of the app's user, or of the owner of the links on the way; and so a second time, when the folder is known.
 func TestTreeReadsWhatTheUserMay(t *testing.T) {
 	dir := grounds(t)
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -191,7 +191,7 @@ func TestFolderFollowsTheKernelsOwnLinks(t *testing.T) {
 	}
 }
 
-// A file that becomes a link, and a folder that becomes one, while they are opened: nobody reads or writes what is root's.
+// A file that becomes a link, and a folder that becomes one, while they are opened: root's files are neither read nor written.
 func TestSwappedWhileItIsOpened(t *testing.T) {
 	dir := grounds(t)
 	in := func(name string) string { return filepath.Join(dir, name) }

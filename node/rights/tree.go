@@ -18,7 +18,7 @@ import (
 // than os.Open and a look before it.
 type Tree struct {
 	root  string
-	user  *User         // nil = the node's rights, and those of who has made a link
+	user  *User         // nil = the node's rights, and the rights of a link's owner
 	turns chan struct{} // one for each system call that may wait for a disk
 
 	mu    sync.Mutex

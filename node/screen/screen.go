@@ -77,5 +77,5 @@ func JSON(encoded []byte) []byte {
 	return []byte(b.String())
 }
 
-// hidden reports whether a character of encoded JSON cannot be seen. Those below the blank are line ends and the like between its values.
+// hidden reports whether a character of encoded JSON cannot be seen. Characters below the blank are line ends and the like between its values.
 func hidden(r rune) bool { return r > ' ' && !visible(r) }

@@ -35,7 +35,7 @@ func TestShown(t *testing.T) {
 
 var sgr = regexp.MustCompile("\x1b\\[[0-9;:]*m")
 
-// FuzzShown: whatever is shown, a terminal obeys nothing of it but colours, where those are wanted, and readers of JSON get what was written.
+// FuzzShown: whatever is shown, a terminal obeys nothing of it but colours, if colours are wanted, and readers of JSON get what was written.
 func FuzzShown(f *testing.F) {
 	for _, seed := range []string{"", "a", "\x1b[31m\x1b[2J", "\x1b]0;x\x07", "\x1b\x1b[0m]0;", "\u009b", "\u202e", "\r\n\t", "\xff\x1b", "\x1bP\x1b[0m", "\U000e0001"} {
 		f.Add(seed)

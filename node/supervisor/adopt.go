@@ -68,7 +68,7 @@ func (p *process) record() record {
 	return r
 }
 
-// rights are those that the worker has on files. An account that is gone since leaves it those of its number.
+// rights returns the worker's file permissions. For a deleted account it uses the numeric ID.
 func (r record) rights() *rights.User {
 	if r.User == os.Getuid() {
 		return nil

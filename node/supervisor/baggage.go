@@ -219,7 +219,7 @@ func Owner(a Account) (user, group int, err error) {
 	return int(found.UID), int(found.GID), nil
 }
 
-// Rights are those that a worker has on files; nil = the node's own.
+// Rights are a worker's file permissions; nil = the node's own.
 func Rights(a Account) (*rights.User, error) {
 	found, err := accountOf(a)
 	return found.rights(), err

@@ -16,7 +16,7 @@
 //
 // Read supervisor.go (slots by app), spec.go (what a worker is started with), slot.go and outcomes.go (one slot's life), failures.go (failed starts),
 // retire.go (how a worker is ended), process.go, baggage.go and environ.go (how one process is started), watch.go (its life and end), adopt.go (taking
-// over, handing over), minder.go, rounds.go, health.go, memory.go and files.go (what replaces a worker that nobody asked to end), notify.go (when it is
+// over, handing over), minder.go, rounds.go, health.go, memory.go and files.go (automatic replacements), notify.go (when it is
 // ready), rise.go (the way to readiness), held.go (ports that another program holds), uncaught.go (workers that bind ports themselves), backoff.go,
 // healthgrpc.go (gRPC checks), embedded.go (workers inside the node), exposed.go (ports open to the network), output.go (what it writes), tend.go,
 // metrics.go. Packages of their own are cgroup (what holds all that a worker starts), procfs (where processes listen, what was left behind), clock,

@@ -188,7 +188,7 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-// succeed hands all workers over to another supervisor, as at an upgrade. between is called when nobody looks after them.
+// succeed hands all workers over to another supervisor, as at an upgrade. between is called while neither supervisor has them.
 func (b *bench) succeed(between func()) {
 	b.t.Helper()
 	b.sup.HandOver()

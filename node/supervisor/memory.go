@@ -131,7 +131,7 @@ func (s *starvation) look() {
 	s.before = [2]uint64{s.before[1], k}
 }
 
-// ended reports whether a process that was killed by nobody here went because memory had run out.
+// ended reports whether a process that the supervisor did not kill ended because memory had run out.
 func (s *starvation) ended(groups *cgroup.Groups, number int) bool {
 	if groups != nil && oomKills(filepath.Join(groups.Folder(number), "memory.events")) > 0 {
 		return true

@@ -66,7 +66,7 @@ func (m *minder) beginAt(since time.Time, app, reason string) {
 	m.mu.Unlock()
 }
 
-// goRound puts those into the queue that a round still has to reach. It ends when all workers are younger, or could not be replaced.
+// goRound queues the workers that a round still has to reach. It ends when all workers are younger, or could not be replaced.
 func (m *minder) goRound(all []*process) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

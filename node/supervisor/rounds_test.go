@@ -87,7 +87,7 @@ func TestEndIsKeptUntilItIsSettled(t *testing.T) {
 	}
 }
 
-// What replaces workers by itself goes on with those that a former process started, and misses nothing that came between the two.
+// What replaces workers by itself goes on with the workers that a former process started, and misses nothing that came between the two.
 func TestSuccessorWatchesAndKnowsTheTime(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)

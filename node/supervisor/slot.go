@@ -60,7 +60,7 @@ type shown struct {
 	serving atomic.Pointer[process] // ready, and nobody has told it to end
 	runs    atomic.Pointer[Spec]    // what the worker was, or is to be, started with
 	latest  atomic.Pointer[process] // the last one that was started with no older one beside it
-	alive   processSet              // those that have not ended
+	alive   processSet              // the ones still running
 }
 
 // procs are the processes of a slot and what is to become of them.

@@ -31,10 +31,10 @@ type Options struct {
 	Router  Router
 	Tie     func(app string) time.Duration // Tie is how long clients wait for a worker that says nothing, rather than go to another one. nil = not at all.
 	Clients func(app string) []string      // Clients are the app's client addresses as of now; they are open here. nil = none are known.
-	// Owner is the app for which the node has a port open, "" for the sites of all apps; false = none. nil = nobody knows.
+	// Owner is the app for which the node has a port open, "" for the sites of all apps; false = none. It may be nil.
 	Owner   func(port int) (app string, ok bool)
-	OnLoad  func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. nil = nobody.
-	OnExit  func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. nil = nobody.
+	OnLoad  func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. It may be nil.
+	OnExit  func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. It may be nil.
 	Service ServiceHooks
 	Logger  hclog.Logger
 	Metrics *metrics.Metrics // Metrics may be nil.

@@ -188,7 +188,7 @@ type life struct {
 	dying  bool          // the group was killed
 	reaped bool          // the number is no longer ours
 	killed chan struct{} // closed with dying
-	over   atomic.Bool   // nothing is left of the group; to look for who left it takes time where many workers end at once
+	over   atomic.Bool   // nothing is left of the group; a search for processes that left it takes time where many workers end at once
 }
 
 // ask tells the worker to end: with all that it started, unless that is its own affair.

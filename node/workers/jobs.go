@@ -27,7 +27,7 @@ func waits(c *spec.Cluster, app spec.App, now time.Time) bool {
 	return has || !asked(c, app) || now.Sub(time.Unix(app.Since, 0)) > askedFor
 }
 
-// asked reports whether the release of a job came because somebody wanted it to run: it is the first one, or the same as the one before.
+// asked reports whether the release of a job came because an operator wanted it to run: it is the first one, or the same as the one before.
 func asked(c *spec.Cluster, app spec.App) bool {
 	history := c.History[app.Name]
 	return len(history) == 0 || history[len(history)-1].App.SameProcess(app)

@@ -13,7 +13,7 @@ import (
 const (
 	// MaxLocations is the largest number of Locations of an app.
 	MaxLocations = 256
-	// MaxNamed is the largest number of those that are names of files: each of the others is looked at with them.
+	// MaxNamed is the largest number of locations that are file names: each of the others is looked at with them.
 	MaxNamed = 32
 	// MaxRedirects is the largest number of Redirects of an app.
 	MaxRedirects = 1024

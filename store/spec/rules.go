@@ -31,7 +31,7 @@ const Anybody = "all"
 
 // Rules say which clients an app's requests may come from, and what the servers change in requests and answers.
 type Rules struct {
-	// Headers are changes to the fields of answers, and RequestHeaders to those of requests: "Name: value" sets a field, "Name:" takes it away, and "+Name: value" adds one.
+	// Headers are changes to the fields of answers, and RequestHeaders to the fields of requests: "Name: value" sets a field, "Name:" takes it away, and "+Name: value" adds one.
 	Headers        []string `json:"headers,omitempty"`
 	RequestHeaders []string `json:"request_headers,omitempty"`
 	// StripPath is true if the matched prefix is removed from the path.
@@ -63,7 +63,7 @@ type Field struct {
 	Name string
 	// Value that the field gets; empty takes the field away.
 	Value string
-	// More adds a field beside those of its name, where else it takes their place.
+	// More adds a field and keeps other fields of the same name, instead of replacing them.
 	More bool
 }
 
@@ -197,7 +197,7 @@ func isErrorStatus(word string) bool {
 	return word == "4xx" || word == "5xx" || err == nil && n >= 400 && n <= 599
 }
 
-// Unguarded are the addresses of an app at which clients reach it past its Allow, Deny and Users: what those say holds where requests are read.
+// Unguarded are the addresses of an app at which clients reach it past its Allow, Deny and Users: these rules apply only where requests are read.
 func (a App) Unguarded() (out []string) {
 	guards := func(r Rules) bool { return len(r.Allow)+len(r.Deny)+len(r.Users) > 0 }
 	if a.Web.AtOwnPort() || !guards(a.Web.Rules) && !slices.ContainsFunc(slices.Collect(maps.Values(a.Web.Locations)), func(l Location) bool { return guards(l.Rules) }) {

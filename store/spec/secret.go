@@ -80,7 +80,7 @@ func (w Web) Passwords() map[string]map[string]string {
 	return all
 }
 
-// Secrets are all secret values of a: those of variables by their names, and passwords by the path of their location, "=" and the user.
+// Secrets are all secret values of a: variables by name, and passwords by the path of their location, "=" and the user.
 func (a App) Secrets() map[string]string {
 	all := make(map[string]string)
 	maps.Copy(all, a.Process.SecretEnv)
@@ -92,7 +92,7 @@ func (a App) Secrets() map[string]string {
 	return all
 }
 
-// Keep puts Masked in the place of those Secrets, within a.
+// Keep puts Masked in the place of these Secrets, within a.
 func (a App) Keep(names []string) {
 	all := a.Web.Passwords()
 	for _, name := range names {

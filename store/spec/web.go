@@ -70,7 +70,7 @@ type Web struct {
 	Root string `json:"root,omitempty"`
 	// MaxBody is the largest body of a request (bytes); 0 for no limit.
 	MaxBody int64 `json:"max_body,omitempty"`
-	// Rules hold for all requests of the app, and Locations for those whose paths begin with one of theirs. The longest one decides.
+	// Rules hold for all requests of the app, and Locations for requests whose paths begin with one of theirs. The longest one decides.
 	Rules     Rules               `json:"rules,omitzero"`
 	Locations map[string]Location `json:"locations,omitempty"`
 	// Redirects send clients elsewhere. The most exact one decides: one with a host, one without a star, the longest.
@@ -89,7 +89,7 @@ func (w Web) Ruled() bool {
 	return !w.Rules.IsZero() || len(w.Locations)+len(w.Redirects) > 0 || exact(w.Paths)
 }
 
-// RuleKeys are the keys of those that there are.
+// RuleKeys are the keys of the rules that are set.
 func (w Web) RuleKeys() (out []string) {
 	r := w.Rules
 	for _, o := range []struct {

@@ -17,7 +17,7 @@ func Write(path string, text []byte, mode os.FileMode) error {
 // begun is the name of a file that is not complete.
 var begun = regexp.MustCompile(`^\..+[0-9]{9,19}$`)
 
-// sweepAfter is the age at which such a file is nobody's any more: no write takes that long.
+// sweepAfter is the age at which such a file is abandoned: no write takes that long.
 const sweepAfter = time.Minute
 
 // Sweep removes from a folder what writes have left that a crash interrupted.

@@ -22,7 +22,7 @@ const (
 	squeezesMost = 64      // answers that are compressed at a time, with 0.8 MB of memory each (count)
 )
 
-// compressorPool are those that are in use, and those that wait for it.
+// compressorPool holds the idle compressors, and counts the busy ones.
 type compressorPool struct {
 	spare sync.Pool
 	open  atomic.Int64

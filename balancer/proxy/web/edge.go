@@ -12,7 +12,7 @@ import (
 
 // Edge is what a site wants done with its requests beside passing them on.
 type Edge struct {
-	Trusted []netip.Prefix // Trusted are proxies that are believed who asks, and how.
+	Trusted []netip.Prefix // Trusted are the proxies that may name the client's address and protocol.
 	Limit   *Limit         // Limit bounds the requests of single clients; nil = none.
 	// Enter counts a connection of a client, and returns what takes it back; nil where there is no room for it. Enter is nil where there is no limit.
 	Enter    func(client netip.Addr) (leave func())

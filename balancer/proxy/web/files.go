@@ -4,7 +4,7 @@ import "meshnode/balancer"
 
 // Files are the files of a site, which come before what its workers answer.
 type Files interface {
-	// Name tells them from others, also from those of the site's former release.
+	// Name distinguishes these files from all others, including the site's former release.
 	Name() string
 	// Look tells whether there is a file for a path, as it stands in a request. It does not wait for a disk.
 	Look(path string) Presence

@@ -17,7 +17,7 @@ import (
 // Bounds of a guard (counts, but for shownMost).
 const (
 	checksMost = 256  // passwords that wait to be checked
-	checksEach = 64   // of them those of one address, which many people may have in common
+	checksEach = 64   // of them for one address, which many users may share
 	wrongMost  = 1024 // wrong ones that are remembered
 	shownMost  = 512  // bytes of a field that a connection remembers
 )
@@ -27,7 +27,7 @@ type Guard struct {
 	challenge string
 	users     map[string]string // hashes by name
 	matches   func(hash, password string) bool
-	turn      chan struct{} // has room for those that are checked at once
+	turn      chan struct{} // limits the concurrent password checks
 
 	mu     sync.Mutex // guards all below
 	right  map[string][sha256.Size]byte
@@ -142,7 +142,7 @@ func (g *Guard) check(key [sha256.Size]byte, user, password string, ending <-cha
 		return
 	}
 	hash, known := g.users[user]
-	if !known { // it takes as long, so that the time does not tell who is known
+	if !known { // it takes as long, so that the time does not tell which users exist
 		for _, hash = range g.users {
 			break
 		}

@@ -53,7 +53,7 @@ func (b pathPrefix) has(o pathPrefix) bool {
 	return ok && (b.mark == '*' || b == o || b.mark == 0 && (rest != "" && rest[0] == '/' || rest == "" && o.mark == '='))
 }
 
-// globs are names of files and folders, wherever those are: "*.php .git*". A star at the beginning or the end stands for any letters.
+// globs are names of files and folders, at any depth: "*.php .git*". A star at the beginning or the end stands for any letters.
 type globs []string
 
 // readGlobs reads them; none where a word is the beginning of a path.
@@ -64,7 +64,7 @@ func readGlobs(word string) globs {
 	return strings.Fields(strings.ToLower(word))
 }
 
-// hold reports whether a part of a path, in its plain form, has one of the names. Capitals are as small letters. Only who names .well-known means it.
+// hold reports whether a part of a path, in its plain form, has one of the names. It ignores case. .well-known matches only its full name.
 func (g globs) hold(path []byte) bool {
 	for part := range bytes.SplitSeq(path, []byte{'/'}) {
 		if len(part) == 0 {

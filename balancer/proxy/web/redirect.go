@@ -22,7 +22,7 @@ type Redirects struct {
 	any   hostRedirects
 }
 
-// hostRedirects are the redirects of one host, by their paths; those of all that is below one without a slash at its end.
+// hostRedirects are the redirects of one host, by path. A prefix is stored without its final slash.
 type hostRedirects struct {
 	exact, below map[string]*Redirect
 	sizes        uint64 // a bit for each length of the paths in below

@@ -14,7 +14,7 @@ import (
 // Rules are what an operator has changed about the requests of a site, or of a part of it. They do not change.
 type Rules struct {
 	Redirects *Redirects // Redirects lead clients elsewhere; nil = none do.
-	Access    *Access    // Access tells who may come; nil = everybody may.
+	Access    *Access    // Access admits clients by address; nil admits all.
 	Guard     *Guard     // Guard asks for a password; nil = none is asked for.
 	Answers   *Changes   // Answers are changes to the fields of answers; nil = there are none.
 	Errors    *Changes   // Errors are the same for answers from status 400 on.
@@ -42,13 +42,13 @@ type Part struct {
 // Change is one change to the fields of a head.
 type Change struct {
 	Name, Value string // an empty value takes the field away
-	More        bool   // More adds the field beside those of its name.
+	More        bool   // More adds the field and keeps other fields of the same name.
 }
 
 // Changes are changes to the fields of a head, ready for use.
 type Changes struct {
 	gone  []string // names of fields that are left out, in lower case
-	sizes uint64   // a bit for each length of those names
+	sizes uint64   // a bit for each length of the names
 	add   []http1.Field
 	ours  bool   // one of them is a field that a worker is told by us
 	host  []byte // that a worker is told, nil = the one that was asked for
@@ -119,7 +119,7 @@ func (c *Changes) removeLines(b []byte, from int) []byte {
 // Access tells by their addresses which clients may come. The smallest network that a client is in decides.
 type Access struct {
 	nets  []prefixSet
-	other bool // those may come that are in none
+	other bool // admits clients outside all listed networks
 }
 
 // prefixSet are networks of one size.
@@ -177,7 +177,7 @@ func (r *Rules) page(status int, why string) (text []byte, kind string) {
 	return []byte(strconv.Itoa(status) + " " + http1.Reason(status) + ": " + why + "\n"), plainText
 }
 
-// rules are those of a site that count for this connection: what a peer passes on has had them.
+// rules returns the site's rules for this connection. A peer has already applied them to the requests that it forwards.
 func (c *client) rules(s *Site) *Rules {
 	if s == nil || c.arrival.Peer != "" {
 		return nil
@@ -271,7 +271,7 @@ func (c *client) identified(g *Guard, r *http1.Request, m *routing) {
 
 const wrongPassword = "the user name or the password is wrong"
 
-// changes are those to the fields of an answer.
+// changes apply to the fields of an answer.
 func (r *Rules) changes(status int) *Changes {
 	if status >= 400 {
 		return r.Errors
@@ -318,7 +318,7 @@ func (r *Rules) answered(up *upstream, a *http1.Answer, b []byte) []byte {
 // instead puts a page in the place of an answer's body.
 func instead(up *upstream, a *http1.Answer, b []byte, page *Page) []byte {
 	whole := a.Body == http1.None || a.Body == http1.Length && a.Size == int64(len(b))
-	up.ends = up.ends || !whole // the rest of it is nobody's
+	up.ends = up.ends || !whole // the rest of it is discarded
 	kept := a.Fields[:0]
 	for _, f := range a.Fields {
 		if !ofBody(f.Name) {

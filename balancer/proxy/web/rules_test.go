@@ -129,7 +129,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// The smallest network that a client is in decides, and a list of those who may come keeps all others out.
+// The smallest network that a client is in decides, and an allow list refuses all other clients.
 func TestAccess(t *testing.T) {
 	for _, c := range []struct {
 		allow, deny []netip.Prefix
@@ -156,7 +156,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// A slow hash is computed once for a password, however many ask with it, and nobody else waits meanwhile.
+// A slow hash is computed once for a password, however many clients send it. Other clients do not wait meanwhile.
 func TestGuardIsSlowOnce(t *testing.T) {
 	var checks atomic.Int32
 	slow, begun := make(chan struct{}), make(chan struct{}, 1)
@@ -243,7 +243,7 @@ func TestGuardIsBounded(t *testing.T) {
 	close(end)
 }
 
-// What changes protocols has rules too: who may, which path the worker sees, and the fields of the answer.
+// Rules apply to upgrades too: access, the path that the worker sees, and the fields of the answer.
 func TestRulesOfUpgrades(t *testing.T) {
 	for _, between := range []bool{false, true} {
 		s := ruled(t, between, shopRules, echoes)

@@ -6,5 +6,5 @@
 //
 // Concurrency: all functions may be called from any goroutine of any process.
 //
-// Errors: those of the file system.
+// Errors: the file system's.
 package carried

@@ -1,6 +1,6 @@
 // Package rules says for each part of a site what the configuration has an operator change about its requests, in the terms of the engine that serves them.
 //
-// It is pure: files, passwords and limits are handed in by who keeps them.
+// It is pure: the caller hands in files, passwords and limits.
 //
 // Concurrency: plain functions over plain values.
 //

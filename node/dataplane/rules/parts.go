@@ -16,10 +16,10 @@ type Part struct {
 	Web     spec.Web // Web is what holds for them.
 	Strip   string   // Strip is the beginning that workers do not see; empty = they see all.
 	Port    int      // Port of a worker that gets them; 0 = the usual one.
-	Limited bool     // Limited: its requests are counted apart from those of the site.
+	Limited bool     // Limited: its requests are counted apart from the site's.
 }
 
-// Parts are those of a site in which something else holds than in the rest, by their paths: see Named.
+// Parts are the parts of a site that have rules of their own, by path: see Named.
 func Parts(w spec.Web) (out []Part) {
 	locations := slices.DeleteFunc(slices.Collect(maps.Keys(w.Locations)), func(word string) bool { return !strings.Contains(word, "/") })
 	paths := slices.Clone(locations)
@@ -59,7 +59,7 @@ func Named(w spec.Web, around Part) (out []Part) {
 	return out
 }
 
-// letters are those of a path that all have that begin so.
+// letters is the prefix that all matching paths share.
 func letters(beginning string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(beginning, "="), "*")
 }
@@ -105,7 +105,7 @@ func (p *Part) lay(path string, l spec.Location) {
 	p.Port = l.Port
 }
 
-// fields are the changes of a site with those of a location behind them, which count more.
+// fields are the changes of a site followed by a location's changes, which take precedence.
 func fields(site, here []string, off bool) []string {
 	if off {
 		return here

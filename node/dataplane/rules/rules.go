@@ -58,7 +58,7 @@ func keeps(c web.Change) bool {
 	return strings.EqualFold(c.Name, "Expires") || strings.EqualFold(c.Name, "Cache-Control") && (strings.Contains(value, "public") || strings.Contains(value, "max-age=") && !strings.Contains(value, "max-age=0"))
 }
 
-// PageOf is the file for a status, of those that there are for statuses and classes of them; empty = there is none.
+// PageOf is the file for a status, or for its class; empty = there is none.
 func PageOf(pages map[string]string, status int) string {
 	if file := pages[strconv.Itoa(status)]; file != "" {
 		return file

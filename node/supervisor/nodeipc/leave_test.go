@@ -87,7 +87,7 @@ func TestIdleConnectionsAreDismissed(t *testing.T) {
 	}
 }
 
-// An app may keep its clients' connections for longer than a worker has to drain: those that are not used are let go when it is told a second time.
+// An app may keep its clients' connections for longer than a worker has to drain: it closes the idle ones when it is told a second time.
 func TestKeptConnectionsEndBeforeTheWorker(t *testing.T) {
 	w := startNode(t, `require('http').createServer({ keepAliveTimeout: 3600e3 }, (req, res) => res.end('x')).listen(3000);`)
 	key := await(t, "listen call", w.key)

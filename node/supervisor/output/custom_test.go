@@ -32,7 +32,7 @@ func folders(t *testing.T) (theirs, ours string) {
 	return theirs, ours
 }
 
-// An app's user may put links in the places of its log files, of their folder and of those that have turned over: nothing is written or removed where that user may not.
+// An app's user may put links in the places of its log files, of their folder and of rotated files: nothing is written or removed where that user may not.
 func TestCustomFilesBehindLinks(t *testing.T) {
 	theirs, ours := folders(t)
 	key := filepath.Join(ours, "key")

@@ -49,7 +49,7 @@ func (b *Book) Journal(name string) *Journal {
 	return j
 }
 
-// journals are those of an app that are open.
+// journals are the open journals of an app.
 type journals struct {
 	mu   sync.Mutex
 	open []*Journal

@@ -50,7 +50,7 @@ func TestJournal(t *testing.T) {
 	}
 }
 
-// The book closes while requests go on, and the lines of those are in the file too.
+// The book closes while requests go on, and their lines are in the file too.
 func TestJournalOutlivesTheBook(t *testing.T) {
 	b, dir := openBook(t)
 	before := b.Journal("shop")

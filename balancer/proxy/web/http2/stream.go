@@ -47,7 +47,7 @@ const (
 	kindTunnel    // a WebSocket that the worker has accepted
 )
 
-// Stream is one request and its answer. Its methods behave like those of a relay.Socket that speaks HTTP/1.1.
+// Stream is one request and its answer. It behaves like a relay.Socket that speaks HTTP/1.1.
 type Stream struct {
 	conn    *Conn
 	handler relay.Handler
