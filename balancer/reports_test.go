@@ -16,7 +16,7 @@ func TestOnlyRepeatsOfAnIdlePeerAreLeftOut(t *testing.T) {
 		return r.p.peers.byName["b"].receivedAt.Equal(r.n)
 	}
 	for _, report := range []Report{{Coming: true}, {Ready: 1, Outstanding: 5}, {Ready: 1}} {
-		if !reaches(report) || !reaches(report) {
+		if first, again := reaches(report), reaches(report); !first || !again {
 			t.Fatalf("%+v is left out", report)
 		}
 	}
