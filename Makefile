@@ -40,7 +40,7 @@ bench-logs: e2e/bench/node_modules/.package-lock.json ## 1,000,000 lines from ea
 	$(GO) build -o bin/bench ./e2e/bench && exec bin/bench -rounds $(or $(LOG_ROUNDS),3) -count $(or $(LINES),1000000) logs
 
 bench-scale: ## 1,000 apps, 2 GB of logs, deploys of 1 GB; 15 minutes, as root, with 8 GB of disk; ONLY=Logs prints one part
-	MESHNODE_E2E_SCALE=1 $(PLAIN) test -trimpath -vet=off -count=1 -timeout=60m -v -run '^TestAtScale$(ONLY)' ./e2e
+	NODE_EXTRA_CA_CERTS= MESHNODE_E2E_SCALE=1 $(PLAIN) test -trimpath -vet=off -count=1 -timeout=60m -v -run '^TestAtScale$(ONLY)' ./e2e
 
 # Two builds of everything: one with the race detector for the tests, and one with these flags for vet, fuzzing, the binaries that ./e2e watches, and what the
 # detector has nothing to say about: balancer/sim and e2e/arch have no goroutines, and one is thirty times slower with it; ./e2e looks at other processes.
