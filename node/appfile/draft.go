@@ -106,6 +106,10 @@ func (d *draft) program() error {
 	if r.script == "" && !r.serves && d.app.Service.Connect == "" {
 		return errors.New("missing: name the script or program to run")
 	}
+	if r.serves && r.script == "serve" && len(r.args) > 0 {
+		d.warnOnce(`script "serve" is the built-in file server, as in PM2, and ignores args: it serves PM2_SERVE_PATH, or else the app's whole folder; ` +
+			`use the keys root and port instead, or node_modules/.bin/serve for the npm package`)
+	}
 	if strings.HasPrefix(r.script, "~") {
 		r.script = d.path(d.app.Dir, r.script)
 	}
