@@ -2,8 +2,8 @@ package procfs
 
 import (
 	"bytes"
+	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -54,17 +54,12 @@ func killMarked(mark []byte, spare []string) int {
 func Marked(mark []byte, spare []string) []int {
 	inner := append([]byte{0}, mark...)
 	var out []int
-	procs, _ := filepath.Glob("/proc/[0-9]*/environ")
-	for _, path := range procs {
-		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))
-		if err != nil || pid == os.Getpid() {
+	var env []byte
+	for _, pid := range processIDs() {
+		if pid == os.Getpid() {
 			continue
 		}
-		env, err := os.ReadFile(path) // others' processes cannot be read, and are not ours
-		if err != nil {
-			continue
-		}
-		if env = append(append([]byte{0}, env...), 0); bytes.Contains(env, inner) && !slices.ContainsFunc(spare, func(run string) bool {
+		if env = append(appendEnviron(append(env[:0], 0), pid), 0); bytes.Contains(env, inner) && !slices.ContainsFunc(spare, func(run string) bool {
 			return bytes.Contains(env, []byte("\x00"+RunVariable+"="+run+"\x00"))
 		}) {
 			out = append(out, pid)
@@ -73,13 +68,44 @@ func Marked(mark []byte, spare []string) []int {
 	return out
 }
 
+// processIDs lists all processes. A glob for a file of each would also list every process's folder.
+func processIDs() (pids []int) {
+	proc, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer proc.Close()
+	names, _ := proc.Readdirnames(-1) // after an error it returns the names so far
+	for _, name := range names {
+		if pid, err := strconv.Atoi(name); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// appendEnviron appends the environment of a process. It appends nothing if the process has ended or belongs to another user.
+// The end of each worker reads all processes, so this avoids the allocations and extra system calls of os.ReadFile.
+func appendEnviron(b []byte, pid int) []byte {
+	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/environ", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return b
+	}
+	defer unix.Close(fd)
+	for {
+		b = slices.Grow(b, 4<<10)
+		n, err := unix.Read(fd, b[len(b):cap(b)])
+		if n > 0 {
+			b = b[:len(b)+n]
+		} else if !errors.Is(err, unix.EINTR) {
+			return b
+		}
+	}
+}
+
 // RunOf is the mark of a process, empty if it has none.
 func RunOf(pid int) string {
-	env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
-	if err != nil {
-		return "" // it is gone
-	}
-	_, after, _ := bytes.Cut(append([]byte{0}, env...), []byte("\x00"+RunVariable+"="))
+	_, after, _ := bytes.Cut(appendEnviron([]byte{0}, pid), []byte("\x00"+RunVariable+"="))
 	run, _, _ := bytes.Cut(after, []byte{0})
 	return string(run)
 }
