@@ -171,7 +171,12 @@ func TestDeathIsAgreedOn(t *testing.T) {
 func TestNoFalseDeath(t *testing.T) {
 	onlyFull(t)
 	l := lab.NewWired(t, 20)
-	nodes := l.Cluster()
+	// Twenty starts at once starve the switch, which has no precedence yet, and it then loses far more than 5 %.
+	var nodes []*lab.Node
+	for i := 1; i <= 20; i++ {
+		nodes = append(nodes, l.Host(i).Start("-join", l.Host(1).IP+":7946"))
+		nodes[i-1].Voters(30*time.Second, i, min(i-1+i%2, 5))
+	}
 	for i, a := range nodes {
 		for _, b := range nodes[i+1:] {
 			l.Cables(a.Host, b.Host, wire.Rule{Loss: 0.05})
