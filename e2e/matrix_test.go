@@ -135,7 +135,7 @@ func writeMatrix() error {
 	var b strings.Builder
 	b.WriteString("# Faults, and what they cost\n\nWritten by `make test-faults`: real binaries and real Node.js apps on hosts of their own (network namespaces), all on one\n" +
 		"machine of two cores. The tests say what was counted; a goal that was missed stands here as it was measured. Fifty servers (58)\n" +
-		"and thousands of handshakes at a time (60) want more than those two have, and nearly all of a crash loop (4) is the time in which Node.js starts.\n\n" +
+		"and thousands of handshakes at a time (43, 44, 60) want more than those two have, and nearly all of a crash loop (4) is the time in which Node.js starts.\n\n" +
 		"| # | fault | goal | measured |\n| --- | --- | --- | --- |\n")
 	measuredFigures.mu.Lock()
 	defer measuredFigures.mu.Unlock()
