@@ -90,10 +90,8 @@ func borrow(pid int, wanted map[string]bool) ([]int, error) {
 // groupOf lists the other processes of a group.
 func groupOf(leader int) []int {
 	var out []int
-	all, _ := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range all {
-		pid, err := strconv.Atoi(filepath.Base(dir))
-		if err != nil || pid == leader {
+	for _, pid := range processIDs() {
+		if pid == leader {
 			continue
 		}
 		if f := Stat(pid); len(f) > 2 && f[2] == strconv.Itoa(leader) {
