@@ -233,13 +233,7 @@ func (n *Node) openPlane(context.Context) error {
 	n.closeLater("datagrams", plane.Datagrams.Close)
 	n.closeLater(partShared, plane.CloseShared)
 	n.closeLater(partWorkers, n.endWorkers)
-	n.sampler = load.NewSampler("/proc", func() []int {
-		var out []int
-		for _, st := range plane.Supervisor.Status() {
-			out = append(out, st.PID)
-		}
-		return out
-	})
+	n.sampler = load.NewSampler("/proc", plane.Supervisor.PIDs)
 	n.workers = workers.New(workers.Options{Settings: n.s, Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Plane: plane, Files: files, Secrets: n.joiner.Keys.Secrets, Renew: n.leader.Renew, Logger: n.log})
 	if plane.Inherits() {
 		n.workers.ResumeStatic()
@@ -280,9 +274,9 @@ func (n *Node) endWorkers() error {
 
 // forwardDrain is how long a stopping node waits for the connections that it passed on to peers, from the beginning of the drain: as long as its own workers may
 // have for theirs, which is the longest drain time of the apps.
-func forwardDrain(apps map[string]spec.App) time.Duration {
+func forwardDrain(apps spec.Apps) time.Duration {
 	var longest float64
-	for _, app := range apps {
+	for _, app := range apps.All() {
 		longest = max(longest, app.Timeouts.Drain)
 	}
 	return min(time.Duration(longest*float64(time.Second)), shutdownLimit)

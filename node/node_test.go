@@ -20,7 +20,7 @@ func TestForwardDrain(t *testing.T) {
 		apps map[string]spec.App
 		want time.Duration
 	}{{of(), 0}, {of(5, 2.5), 5 * time.Second}, {of(1800, 5), shutdownLimit}} {
-		if got := forwardDrain(c.apps); got != c.want {
+		if got := forwardDrain(spec.NewApps(c.apps)); got != c.want {
 			t.Errorf("%v, want %v", got, c.want)
 		}
 	}

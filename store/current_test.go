@@ -25,7 +25,7 @@ func (c *cluster) past() {
 func seen(t *testing.T, s *Store, until uint64) (past int) {
 	t.Helper()
 	for c := range s.Watch(t.Context()) {
-		for name := range c.Apps {
+		for name := range c.Apps.Names() {
 			if name != "web" {
 				past++
 			}
@@ -109,8 +109,8 @@ func TestCurrentWithoutLeader(t *testing.T) {
 		if isCurrent(s) {
 			t.Error("a server without a majority claims to be current")
 		}
-		if len(s.State().Apps) != 1 {
-			t.Errorf("it has %d apps", len(s.State().Apps))
+		if s.State().Apps.Len() != 1 {
+			t.Errorf("it has %d apps", s.State().Apps.Len())
 		}
 	})
 }

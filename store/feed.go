@@ -26,7 +26,7 @@ type watcher struct {
 
 func newFeed(m meter) *feed {
 	f := &feed{meter: m, watchers: make(map[*watcher]struct{})}
-	f.current.Store(&spec.Cluster{Apps: map[string]spec.App{}})
+	f.current.Store(&spec.Cluster{})
 	return f
 }
 

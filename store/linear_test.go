@@ -221,7 +221,7 @@ func (w *workload) read(ctx context.Context, at *Store, name string) (*spec.App,
 	if err := at.WaitIndex(ctx, index); err != nil {
 		return nil, err
 	}
-	if app, ok := at.State().Apps[name]; ok {
+	if app, ok := at.State().Apps.Lookup(name); ok {
 		return &app, nil
 	}
 	return nil, nil

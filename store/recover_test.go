@@ -131,8 +131,8 @@ func TestRecover(t *testing.T) {
 		c.settle()
 		for id, s := range c.stores {
 			state := s.State()
-			if len(state.Apps) != 5 || !slices.Equal(state.Lost, lost) {
-				t.Errorf("%s has %d apps and lost %v", id, len(state.Apps), state.Lost)
+			if state.Apps.Len() != 5 || !slices.Equal(state.Lost, lost) {
+				t.Errorf("%s has %d apps and lost %v", id, state.Apps.Len(), state.Lost)
 			}
 			if servers := s.Servers(); len(servers) != 2 || !slices.Contains(servers, Server{ID: "s4", Addr: addrOf("s4"), Voter: true}) ||
 				!slices.Contains(servers, Server{ID: "s5", Addr: addrOf("s5")}) {
@@ -200,7 +200,7 @@ func TestRecoverAgain(t *testing.T) {
 		s := c.open(c.options("s2", ""))
 		c.leader()
 		c.put("b")
-		if st := s.State(); len(st.Apps) != 2 || !slices.Equal(st.Lost, []string{"s1", "s3"}) {
+		if st := s.State(); st.Apps.Len() != 2 || !slices.Equal(st.Lost, []string{"s1", "s3"}) {
 			t.Errorf("%+v", st)
 		}
 		c.close("s2")
@@ -223,13 +223,13 @@ func TestRecoverOnASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.settle()
-		want := len(s.State().Apps)
+		want := s.State().Apps.Len()
 		c.lose("s1", "s2", "s9")
 		c.ask("s9", []string{"s1", "s2"})
 		s = c.open(c.options("s9", ""))
 		c.leader()
 		c.put("more")
-		if got := len(s.State().Apps); got != want+1 {
+		if got := s.State().Apps.Len(); got != want+1 {
 			t.Errorf("%d apps, want %d", got, want+1)
 		}
 		c.close("s9")

@@ -115,8 +115,8 @@ func TestFailover(t *testing.T) {
 			if err := s.WaitIndex(t.Context(), result.Index); err != nil {
 				t.Errorf("%s: %v", id, err)
 			}
-			if len(s.State().Apps) != 2 {
-				t.Errorf("%s has %d apps", id, len(s.State().Apps))
+			if s.State().Apps.Len() != 2 {
+				t.Errorf("%s has %d apps", id, s.State().Apps.Len())
 			}
 		}
 		c.open(c.options(old.id, ""))
@@ -148,7 +148,7 @@ func TestNoQuorum(t *testing.T) {
 		if st := left.Status(); st.Quorum || st.State == "leader" {
 			t.Errorf("status without quorum: %+v", st)
 		}
-		if _, ok := left.State().Apps["web"]; !ok {
+		if _, ok := left.State().Apps.Lookup("web"); !ok {
 			t.Error("the configuration is gone without quorum")
 		}
 		for id := range c.stores {
@@ -203,7 +203,7 @@ func TestWatchSeesTheLatest(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait() // the wait may have been told before the watch
-		if got := <-watch; got.Index != last.Index || len(got.Apps) != 4 {
+		if got := <-watch; got.Index != last.Index || got.Apps.Len() != 4 {
 			t.Errorf("watch has index %d, want %d", got.Index, last.Index)
 		}
 		cancel()
@@ -275,7 +275,7 @@ func TestDamagedKeptConfigurationIsIgnored(t *testing.T) {
 		flip(t, filepath.Join(c.dir("s1"), raftlog.ConfigurationFile))
 		s := c.open(c.options("s1", ""))
 		c.leader()
-		c.until("the log brought it back", func() bool { return len(s.State().Apps) == 1 })
+		c.until("the log brought it back", func() bool { return s.State().Apps.Len() == 1 })
 	})
 }
 

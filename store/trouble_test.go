@@ -64,7 +64,7 @@ func TestAcknowledgedChangesSurvive(t *testing.T) {
 		c.settle()
 		done := 0
 		for name, err := range outcome {
-			_, there := c.leader().State().Apps[name]
+			_, there := c.leader().State().Apps.Lookup(name)
 			switch {
 			case err == nil && !there:
 				t.Errorf("%s was acknowledged and is lost", name)
@@ -138,8 +138,8 @@ func TestLogThatCannotBeRead(t *testing.T) {
 		}
 		c.net.heal(addrOf("s3"))
 		c.until("the server says that it does not follow", func() bool { return s.Status().Fault != nil })
-		if st := s.Status(); st.DiskFault == nil || len(s.State().Apps) != 60 {
-			t.Errorf("%d apps are left, the disk is said to have %v", len(s.State().Apps), st.DiskFault)
+		if st := s.Status(); st.DiskFault == nil || s.State().Apps.Len() != 60 {
+			t.Errorf("%d apps are left, the disk is said to have %v", s.State().Apps.Len(), st.DiskFault)
 		}
 		c.put("after")
 	})

@@ -34,7 +34,7 @@ func kept(id string) spec.Cluster {
 	web.Standing = spec.Standing{Release: 7, Learned: []string{":3000"}, Since: 1772600767, Modified: 40}
 	job := spec.App{Name: "job", Command: []string{"/bin/job"}, Dir: "/srv", Stopped: true}.WithDefaults()
 	job.Release = 1
-	return spec.Cluster{ID: id, Index: 42, Apps: map[string]spec.App{"web": web, "job": job}, Settings: map[string]string{"forward": "plain"}}
+	return spec.Cluster{ID: id, Index: 42, Apps: spec.NewApps(map[string]spec.App{"web": web, "job": job}), Settings: map[string]string{"forward": "plain"}}
 }
 
 func TestSnapshotSave(t *testing.T) {
@@ -103,10 +103,10 @@ func TestSnapshotInspect(t *testing.T) {
 func TestSnapshotRestore(t *testing.T) {
 	have := kept("c2")
 	have.Index = 99
-	web := have.Apps["web"]
+	web := have.Apps.Named("web")
 	web.Command, web.Modified = []string{"node", "newer.js"}, 77
 	other := spec.App{Name: "other", Command: []string{"x"}, Dir: "/"}.WithDefaults()
-	have.Apps = map[string]spec.App{"web": web, "other": other}
+	have.Apps = spec.NewApps(map[string]spec.App{"web": web, "other": other})
 	have.Settings = map[string]string{"idle_timeout": "1h0m0s"}
 	f := &fakeNode{rescue: rescue{snapshot: api.Snapshot{Current: true, State: frameOf(t, have)}}}
 	term := online(t, f)
@@ -151,7 +151,7 @@ func TestSnapshotRestore(t *testing.T) {
 func TestRestoringNamesCertificates(t *testing.T) {
 	from := kept("c1")
 	from.Secrets = map[string]spec.Secret{"tickets": {Text: "sealed:a"}, spec.ImportedPrefix + "a.example.com": {Text: "sealed:b"}, spec.ImportedPrefix + "b.example.com": {Text: "sealed:c"}}
-	have := &spec.Cluster{Apps: map[string]spec.App{}, Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
+	have := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
 	if notes := restoring(have, &from).notes; len(notes) != 1 || !strings.Contains(notes[0], "the certificate of a.example.com does not come back") {
 		t.Errorf("%q", notes)
 	}
@@ -160,12 +160,12 @@ func TestRestoringNamesCertificates(t *testing.T) {
 // TestRestoringARollout takes what served in the place of what was on its way.
 func TestRestoringARollout(t *testing.T) {
 	from := kept("c1")
-	old := from.Apps["web"]
+	old := from.Apps.Named("web")
 	now := old
 	now.Release, now.Command, now.Rollout = 8, []string{"node", "broken.js"}, spec.Rollout{Stable: 7}
-	from.Apps["web"] = now
+	from.Apps = from.Apps.With("web", now)
 	from.History = map[string][]spec.Past{"web": {{App: old}}}
-	r := restoring(&spec.Cluster{Apps: map[string]spec.App{}}, &from)
+	r := restoring(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{})}, &from)
 	if !slices.Equal(r.want["web"].Command, old.Command) || len(r.notes) != 1 || !strings.Contains(r.text(), "it is release 7 that comes back") {
 		t.Errorf("%+v\n%s", r.want["web"], r.text())
 	}

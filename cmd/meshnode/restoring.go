@@ -34,11 +34,11 @@ func (r restoration) changing() (out []string) {
 // restoring compares what there is with what a snapshot holds.
 func restoring(have, from *spec.Cluster) restoration {
 	r := restoration{want: make(map[string]spec.App), settings: make(map[string]string)}
-	names := maps.Clone(have.Apps)
-	maps.Copy(names, from.Apps)
+	names := maps.Collect(have.Apps.All())
+	maps.Insert(names, from.Apps.All())
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		old, known := have.Apps[name]
-		kept, wanted := from.Apps[name]
+		old, known := have.Apps.Lookup(name)
+		kept, wanted := from.Apps.Lookup(name)
 		if !wanted {
 			r.apps = append(r.apps, planned{App: name, Action: actionDelete})
 			continue
@@ -140,7 +140,7 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 			if !wanted {
 				return client.Delete(ctx, name)
 			}
-			old, known := have.Apps[name]
+			old, known := have.Apps.Lookup(name)
 			return put(ctx, client, old, api.StartRequest{App: app, Replace: known})
 		},
 	})

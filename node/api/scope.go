@@ -30,11 +30,11 @@ func (s Scope) Has(app string) bool { return !s.Limited || slices.Contains(s.App
 // In yields the apps of a configuration that are in the scope.
 func (s Scope) In(c *spec.Cluster) iter.Seq2[string, spec.App] {
 	if !s.Limited {
-		return maps.All(c.Apps)
+		return c.Apps.All()
 	}
 	return func(yield func(string, spec.App) bool) {
 		for _, name := range s.Apps {
-			if app, ok := c.Apps[name]; ok && !yield(name, app) {
+			if app, ok := c.Apps.Lookup(name); ok && !yield(name, app) {
 				return
 			}
 		}

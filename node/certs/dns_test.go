@@ -44,7 +44,7 @@ func TestWildcardIsOrderedOnlyWithAHook(t *testing.T) {
 	var app spec.App
 	app.Release, app.Web.Hosts = 1, []string{host}
 	for command, want := range map[string]uint64{"": 0, "/bin/txt": 1} {
-		c := &spec.Cluster{Apps: map[string]spec.App{"shop": app}, Settings: map[string]string{spec.SettingDNSHook: command}}
+		c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"shop": app}), Settings: map[string]string{spec.SettingDNSHook: command}}
 		if got := hostsOf(c)[host]; got != want {
 			t.Errorf("with the hook %q: %d", command, got)
 		}

@@ -15,7 +15,7 @@ import (
 // again makes a further release of the app, as the verb reload does.
 func again(t *testing.T, term *Terminator) {
 	t.Helper()
-	put := fsm.Put{App: term.vault.cluster.State().Apps["web"], PrevModified: fsm.Any, NewRelease: true}
+	put := fsm.Put{App: term.vault.cluster.State().Apps.Named("web"), PrevModified: fsm.Any, NewRelease: true}
 	if _, err := term.vault.cluster.Propose(t.Context(), fsm.Command{Put: &put}); err != nil {
 		t.Fatal(err)
 	}

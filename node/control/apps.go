@@ -33,7 +33,7 @@ func (c *apps) routes() []api.Route {
 func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (newRelease bool, err error)) (api.Change, error) {
 	var err error
 	for range 5 {
-		app, ok := c.cluster.State().Apps[name]
+		app, ok := c.cluster.State().Apps.Lookup(name)
 		if !ok {
 			return api.Change{}, c.notFound(name)
 		}
@@ -61,7 +61,7 @@ func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (
 }
 
 func (c *apps) changed(name string, index uint64) api.Change {
-	return api.Change{App: name, Index: index, Release: c.cluster.State().Apps[name].Release}
+	return api.Change{App: name, Index: index, Release: c.cluster.State().Apps.Named(name).Release}
 }
 
 // start creates or replaces an app.
@@ -87,7 +87,7 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	if app.Modified != 0 {
 		prev = app.Modified
 	}
-	old, ok := c.cluster.State().Apps[app.Name]
+	old, ok := c.cluster.State().Apps.Lookup(app.Name)
 	if app, err = c.keys.SealSecrets(app, old); err == nil {
 		app, err = passwords.Hashed(app, old)
 	}
@@ -132,7 +132,7 @@ func (c *apps) withFiles(ctx context.Context, app spec.App) (spec.App, error) {
 	if err := c.o.Workers.Files.Complete(ctx, app.Bundle); err != nil {
 		return app, err
 	}
-	if was := c.cluster.State().Apps[app.Name].Bundle; was.Name == app.Bundle.Name {
+	if was := c.cluster.State().Apps.Named(app.Name).Bundle; was.Name == app.Bundle.Name {
 		app.Bundle.By = was.By
 	} else {
 		app.Bundle.By = api.CallerOf(ctx).Name()
@@ -185,7 +185,7 @@ func (c *apps) stop(ctx context.Context, r api.Request, _ api.None) (api.Change,
 // delete ends the workers of an app, and forgets it.
 func (c *apps) delete(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
 	name := r.App
-	if _, ok := c.cluster.State().Apps[name]; !ok {
+	if !c.cluster.State().Apps.Has(name) {
 		return api.Change{}, c.notFound(name)
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: name, PrevModified: fsm.Any}})
@@ -232,6 +232,6 @@ func scaled(now int, to string) (int, error) {
 
 // kept names the secret variables of an app whose value would stay the same, so that a change that is none can be told.
 func (c *apps) kept(_ context.Context, r api.Request, in api.KeptRequest) (api.KeptAnswer, error) {
-	app := c.cluster.State().Apps[r.App]
+	app := c.cluster.State().Apps.Named(r.App)
 	return api.KeptAnswer{Names: append(c.keys.Kept(app, in.Values), passwords.Kept(app, in.Values)...)}, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -135,7 +134,7 @@ func (c *Control) Routes() []api.Route {
 
 // notFound names the app that is nearest to a mistyped name.
 func (c base) notFound(name string) error {
-	names := slices.Sorted(maps.Keys(c.cluster.State().Apps))
+	names := slices.Collect(c.cluster.State().Apps.Names())
 	remedy := "see: meshnode list"
 	if near := config.Nearest(name, names); near != "" {
 		remedy = fmt.Sprintf("did you mean %q?", near)
@@ -145,7 +144,7 @@ func (c base) notFound(name string) error {
 
 // known returns an error that names the nearest app if there is none of that name; "" stands for all.
 func (c base) known(app string) error {
-	if _, ok := c.cluster.State().Apps[app]; app != "" && !ok {
+	if app != "" && !c.cluster.State().Apps.Has(app) {
 		return c.notFound(app)
 	}
 	return nil

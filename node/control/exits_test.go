@@ -34,7 +34,7 @@ func TestAppThatCrashesAgainAndAgain(t *testing.T) {
 		{"stopped", spec.App{Standing: spec.Standing{Release: 2}, Stopped: true}, nil},
 	} {
 		var what []string
-		for _, w := range crashWarnings(all, &spec.Cluster{Apps: map[string]spec.App{"web": c.app}}) {
+		for _, w := range crashWarnings(all, &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": c.app})}) {
 			what = append(what, w.What)
 		}
 		if d := cmp.Diff(c.want, what); d != "" {

@@ -31,7 +31,6 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Workers = append(out.Workers, c.localWorker(s))
 	}
 	state := c.cluster.State()
-	apps := state.Apps
 	for name, app := range scope.In(state) {
 		if files := c.o.Workers.Files.State(app); files != nil {
 			out.Deliveries[name] = *files
@@ -50,7 +49,7 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		}
 	}
 	for name, slots := range byApp {
-		if _, ok := apps[name]; !ok {
+		if !state.Apps.Has(name) {
 			out.Progress[name] = c.progress(spec.App{Name: name, Stopped: true}, slots)
 		}
 	}
@@ -77,7 +76,7 @@ func (c *local) localMember() api.MemberStatus {
 func (c *local) localWorker(s supervisor.Status) api.WorkerStatus {
 	w := api.WorkerStatus{App: s.App, Worker: strconv.Itoa(s.Slot), Node: c.cluster.Node, PID: s.PID, Status: string(s.State), Mode: string(s.Mode),
 		Release: s.Release, Restarts: uint64(s.Restarts)}
-	if s.Mode == supervisor.ModeCluster && c.cluster.State().Apps[s.App].Process.Fork {
+	if s.Mode == supervisor.ModeCluster && c.cluster.State().Apps.Named(s.App).Process.Fork {
 		w.Mode = "fork"
 	}
 	if s.State == supervisor.StateReady && s.Busy.Standby != "" {

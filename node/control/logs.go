@@ -299,7 +299,7 @@ func (c *output) keepLogs(ctx context.Context) {
 		if state.ID == "" {
 			continue
 		}
-		gone, err := c.sup.RemoveOldLogs(logsKept, func(app string) bool { _, ok := state.Apps[app]; return ok })
+		gone, err := c.sup.RemoveOldLogs(logsKept, state.Apps.Has)
 		if err != nil {
 			c.log.Warn("old logs cannot be removed", "err", err)
 		}

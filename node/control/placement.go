@@ -17,8 +17,8 @@ import (
 // placeWarnings say which of them have workers without a server, and why.
 func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 	var out []api.Warning
-	for _, name := range slices.Sorted(maps.Keys(state.Apps)) {
-		app := state.Apps[name]
+	for name := range state.Apps.Names() {
+		app := state.Apps.Named(name)
 		if app.Stopped || app.Placement.Total == 0 {
 			continue
 		}

@@ -17,7 +17,7 @@ import (
 func (c *apps) releases(ctx context.Context, req api.Request, _ api.None) ([]api.Release, error) {
 	name := req.App
 	state := c.cluster.State()
-	app, ok := state.Apps[name]
+	app, ok := state.Apps.Lookup(name)
 	if !ok {
 		return nil, c.notFound(name)
 	}
@@ -99,7 +99,7 @@ func keysOf(all []spec.Difference) (out []string) {
 // rollback makes a new release with the content of a former one. While a release is being rolled out, 0 and the number before take that one back. A rollout may come to its end at the same moment: then the release that is served is what there is to go back from.
 func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackRequest) (api.Change, error) {
 	change, err := c.goBack(ctx, r.App, in.Release)
-	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps[r.App].Rollout.Open() {
+	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Named(r.App).Rollout.Open() {
 		return c.goBack(ctx, r.App, in.Release)
 	}
 	return change, err
@@ -107,7 +107,7 @@ func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackReque
 
 func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Change, error) {
 	state := c.cluster.State()
-	app, ok := state.Apps[name]
+	app, ok := state.Apps.Lookup(name)
 	switch {
 	case !ok:
 		return api.Change{}, c.notFound(name)
@@ -149,7 +149,7 @@ func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Cha
 
 // everywhere has all servers change over to a release at once. It has served before, and the one that it replaces may fail at every request.
 func (c *apps) everywhere(ctx context.Context, release api.Change) {
-	if app := c.cluster.State().Apps[release.App]; app.Release != release.Release || !app.Rollout.Open() {
+	if app := c.cluster.State().Apps.Named(release.App); app.Release != release.Release || !app.Rollout.Open() {
 		return
 	}
 	var nodes []string
@@ -166,7 +166,7 @@ func (c *apps) everywhere(ctx context.Context, release api.Change) {
 
 // promote lets a release that runs on some nodes go on to the others.
 func (c *apps) promote(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
-	app, ok := c.cluster.State().Apps[r.App]
+	app, ok := c.cluster.State().Apps.Lookup(r.App)
 	switch {
 	case !ok:
 		return api.Change{}, c.notFound(r.App)

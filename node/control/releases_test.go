@@ -34,7 +34,7 @@ func TestRollbackAfterARefusal(t *testing.T) {
 		if want := "release 3 of web was refused, and release 2 goes on already; for the one before that: meshnode rollback web 1"; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
-		if app := c.cluster.State().Apps["web"]; app.Release != 2 {
+		if app := c.cluster.State().Apps.Named("web"); app.Release != 2 {
 			t.Errorf("release %d runs, want 2", app.Release)
 		}
 	})

@@ -41,11 +41,11 @@ func ownOpenPort(scan supervisor.PortScan, app spec.App) uint16 {
 }
 
 // standbyWarnings name the apps that have workers on standby and no worker that serves.
-func standbyWarnings(all map[string]api.LocalStatus, apps map[string]spec.App) []api.Warning {
+func standbyWarnings(all map[string]api.LocalStatus, apps spec.Apps) []api.Warning {
 	var out []api.Warning
 	nodes := slices.Sorted(maps.Keys(all))
-	for _, app := range slices.Sorted(maps.Keys(apps)) {
-		if apps[app].Service.IsZero() {
+	for app, configured := range apps.All() {
+		if configured.Service.IsZero() {
 			continue
 		}
 		var reasons []string
@@ -61,7 +61,7 @@ func standbyWarnings(all map[string]api.LocalStatus, apps map[string]spec.App) [
 		if !served && len(reasons) > 0 {
 			out = append(out, api.Warning{App: app, Standby: true,
 				What:   fmt.Sprintf("%s: no instance accepts connections (%s)", app, strings.Join(reasons, "; ")),
-				Remedy: standbyRemedy(apps[app].Service, reasons[0])})
+				Remedy: standbyRemedy(configured.Service, reasons[0])})
 		}
 	}
 	return out

@@ -87,7 +87,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	}
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.Node, b.Node) })
 	workers := workersByApp(all)
-	for _, name := range slices.Sorted(maps.Keys(state.Apps)) {
+	for name := range state.Apps.Names() {
 		out.Apps = append(out.Apps, c.appStatus(name, all, workers[name]))
 	}
 	out.Warnings = append(once(out.Warnings), failedApps(all, state)...)
@@ -133,7 +133,7 @@ func failedApps(all map[string]api.LocalStatus, c *spec.Cluster) []api.Warning {
 	where := make(map[failure][]string)
 	for _, node := range slices.Sorted(maps.Keys(all)) {
 		for app, p := range all[node].Progress {
-			if p.Error != "" && !outlived(c.Apps[app], p) {
+			if p.Error != "" && !outlived(c.Apps.Named(app), p) {
 				f := failure{app, p.Error}
 				where[f] = append(where[f], node)
 			}
@@ -159,7 +159,7 @@ func workersByApp(all map[string]api.LocalStatus) map[string][]api.WorkerStatus 
 }
 
 func (c *overview) appStatus(name string, all map[string]api.LocalStatus, workers []api.WorkerStatus) api.AppStatus {
-	app := c.cluster.State().Apps[name]
+	app := c.cluster.State().Apps.Named(name)
 	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped, Environment: app.Process.Environment, Listen: slices.Concat([]string{}, app.Listen, app.Learned), Rollout: rolloutOf(app, all)}
 	for _, l := range all {
 		p := l.Progress[name]
@@ -227,7 +227,7 @@ func (c *overview) workers(ctx context.Context, _ api.Request, q api.WorkersQuer
 	for _, l := range c.gather(ctx, scope) {
 		for _, w := range l.Workers {
 			if app == "" || w.App == app {
-				of := c.cluster.State().Apps[w.App]
+				of := c.cluster.State().Apps.Named(w.App)
 				w.Namespace, w.ID = of.Namespace, of.Created
 				out = append(out, w)
 			}
@@ -246,7 +246,7 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 		return api.Description{}, err
 	}
 	all := c.gather(ctx, api.Only(app))
-	d := api.Description{App: c.cluster.State().Apps[app], Status: c.appStatus(app, all, workersByApp(all)[app])}
+	d := api.Description{App: c.cluster.State().Apps.Named(app), Status: c.appStatus(app, all, workersByApp(all)[app])}
 	d.From, d.Start = c.o.Workers.Files.From(ctx, d.App.Bundle)
 	if past, ok := c.cluster.State().Past(app, d.App.Newest); ok && d.App.Newest > d.App.Release {
 		d.Refused = refusalOf(past, d.App.Release)
@@ -276,7 +276,7 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 			}
 		}
 	}
-	d.Warnings = append(d.Warnings, standbyWarnings(all, map[string]spec.App{app: d.App})...)
+	d.Warnings = append(d.Warnings, standbyWarnings(all, spec.Apps{}.With(app, d.App))...)
 	slices.SortStableFunc(d.Exits, func(a, b api.Exit) int { return b.Time.Compare(a.Time) })
 	d.Exits, d.Warnings = d.Exits[:min(len(d.Exits), exitsKept)], once(d.Warnings)
 	return d, nil
@@ -287,7 +287,7 @@ func (c *overview) progress(ctx context.Context, r api.Request, q api.ProgressQu
 	app, release := r.App, q.Release
 	out := api.Progress{App: app, Release: release}
 	state := c.cluster.State()
-	a, wanted := state.Apps[app]
+	a, wanted := state.Apps.Lookup(app)
 	since := a.Modified // the change that is waited for; a deletion has left no trace but the configuration's own index
 	if !wanted {
 		since = state.Index

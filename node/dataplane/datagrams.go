@@ -83,7 +83,7 @@ func (r *routes) serveDatagrams(k listenKey, q nodeipc.Query, shared bool) error
 
 // publishDatagrams gives the balancer the ready workers that take an app's datagrams. The lock is held, so that publications keep their order.
 func (r *routes) publishDatagrams(app string) {
-	a := r.cluster.State().Apps[app]
+	a := r.cluster.State().Apps.Named(app)
 	given := len(spec.Streams(a.Listen)) < len(a.Listen)
 	var out []balancer.Worker
 	for id, passes := range r.ready[app] {
@@ -195,7 +195,7 @@ func (p *Plane) datagramListeners() []api.Listener {
 	for _, k := range p.Datagrams.Sockets() {
 		app, _ := spec.Datagrams(k.App)
 		_, port, _ := net.SplitHostPort(k.Addr)
-		given := slices.ContainsFunc(apps[app].Listen, func(a string) bool { return strings.HasSuffix(a, spec.DatagramAddress(":"+port)) })
+		given := slices.ContainsFunc(apps.Named(app).Listen, func(a string) bool { return strings.HasSuffix(a, spec.DatagramAddress(":"+port)) })
 		out = append(out, api.Listener{App: app, Node: p.cluster.Node, Addr: spec.DatagramAddress(k.Addr), State: api.ListenerOpen, Learned: !given})
 	}
 	return out

@@ -28,7 +28,7 @@ func (r *routes) excuse(c *spec.Cluster) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k := range r.fault {
-		app, ok := c.Apps[k.app]
+		app, ok := c.Apps.Lookup(k.app)
 		asked := r.asked[k]
 		if ok && !app.Stopped && (wants(c, app, k.key) || asked != "" && (asked != askerGone || len(r.ready[k.app]) == 0)) {
 			continue

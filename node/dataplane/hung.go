@@ -127,7 +127,7 @@ func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
 	var out []api.Warning
 	warn := func(worker, what, remedy string) {
 		w, ok := q.routes.taking(worker)
-		if site := c.Apps[w.App].Web; ok && len(site.Hosts)+len(site.Paths) > 0 {
+		if site := c.Apps.Named(w.App).Web; ok && len(site.Hosts)+len(site.Paths) > 0 {
 			slot, _, _ := strings.Cut(worker, "#")
 			out = append(out, api.Warning{App: w.App, What: fmt.Sprintf("clients of the site do not reach %s on %s: %s", slot, q.cluster.Node, what), Remedy: remedy})
 		}

@@ -40,7 +40,7 @@ func newLearner(b base) *learner {
 
 // learned leaves an address to run, unless the configuration has it.
 func (l *learner) learned(app, addr, key string) {
-	a, ok := l.cluster.State().Apps[app]
+	a, ok := l.cluster.State().Apps.Lookup(app)
 	if !ok || slices.Contains(a.Listen, addr) || slices.Contains(a.Learned, addr) {
 		return
 	}
@@ -107,7 +107,7 @@ func (l *learner) stays(ctx context.Context, x learnt) bool {
 }
 
 func (l *learner) record(ctx context.Context, x learnt) {
-	if a := l.cluster.State().Apps[x.app]; slices.Contains(a.Learned, x.addr) || !l.stays(ctx, x) {
+	if a := l.cluster.State().Apps.Named(x.app); slices.Contains(a.Learned, x.addr) || !l.stays(ctx, x) {
 		return
 	}
 	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: x.app, Listen: []string{x.addr}}}); err != nil && ctx.Err() == nil {

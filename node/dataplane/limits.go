@@ -11,7 +11,7 @@ import (
 
 // limit makes sure that an app's limits are there before its first listener, which may be opened by a worker.
 func (r *routes) limit(name string) {
-	if app, ok := r.cluster.State().Apps[name]; ok {
+	if app, ok := r.cluster.State().Apps.Lookup(name); ok {
 		r.Proxy.InitGate(name, r.limitsOf(app))
 	}
 }
@@ -43,7 +43,7 @@ func (b base) limitsOf(app spec.App) proxy.Gate {
 func (b base) sharedGate(c *spec.Cluster) proxy.Gate {
 	var g proxy.Gate
 	all := false
-	for _, app := range c.Apps {
+	for _, app := range c.Apps.All() {
 		if len(app.Web.Hosts)+len(app.Web.Paths) == 0 || !slices.Contains(app.Clients.ProxyProtocol, spec.AllAddresses) {
 			continue
 		}

@@ -45,14 +45,14 @@ func (p *Plane) syncListeners(before *spec.Cluster) *spec.Cluster {
 		if !scope.Has(l.App) {
 			continue
 		}
-		if app, ok := c.Apps[l.App]; l.App != "" && (!ok || app.Stopped) {
+		if app, ok := c.Apps.Lookup(l.App); l.App != "" && (!ok || app.Stopped) {
 			p.routes.close(l.App)
 		} else if ok && ModeOf(app) != supervisor.ModeCluster && !wants(c, app, l.Key) && !p.routes.listened(listenKey{l.App, l.Key}) {
 			p.Proxy.Release(l.App, l.Key) // the app's address has changed; giveBack does the same for Node.js workers
 		}
 	}
 	for _, name := range p.routes.shared.apps() {
-		if app, ok := c.Apps[name]; !ok || app.Stopped {
+		if app, ok := c.Apps.Lookup(name); !ok || app.Stopped {
 			p.routes.close(name)
 		}
 	}
@@ -89,7 +89,7 @@ func (p *Plane) syncListeners(before *spec.Cluster) *spec.Cluster {
 
 // clientsOf are the addresses at which clients connect to an app, but for datagrams.
 func (p *Plane) clientsOf(app string) []string {
-	a := p.cluster.State().Apps[app]
+	a := p.cluster.State().Apps.Named(app)
 	return spec.Streams(slices.Concat(a.Listen, a.Learned))
 }
 

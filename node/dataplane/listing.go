@@ -17,7 +17,7 @@ import (
 func (p *Plane) Listeners() []api.Listener {
 	apps := p.cluster.State().Apps
 	learned := func(app, key string) bool {
-		for _, addr := range apps[app].Listen {
+		for _, addr := range apps.Named(app).Listen {
 			if k, _, _, ok := keyOf(addr); ok && k == key {
 				return false
 			}

@@ -46,7 +46,7 @@ func (s *Loads) reported() []namedPicker {
 		return s.list
 	}
 	list := make([]namedPicker, 0, len(s.list))
-	for name, app := range c.Apps {
+	for name, app := range c.Apps.All() {
 		if app.Stopped {
 			continue
 		}

@@ -146,9 +146,9 @@ func (p *Plane) followApps(ctx context.Context) {
 		if p.followRollouts(p.followed.Swap(c), c) {
 			continue
 		}
-		limits := make(map[string]proxy.Gate, len(c.Apps)+1)
+		limits := make(map[string]proxy.Gate, c.Apps.Len()+1)
 		limits[""] = p.sharedGate(c)
-		for name, app := range c.Apps {
+		for name, app := range c.Apps.All() {
 			p.Balancer.Picker(name).Configure(balanceOf(app, p.cluster.Node))
 			gate := p.limitsOf(app)
 			gate.Version = app.Modified
@@ -166,7 +166,7 @@ func (p *Plane) followRollouts(before, c *spec.Cluster) bool {
 		return false
 	}
 	for _, name := range changed {
-		p.Balancer.Picker(name).Configure(balanceOf(c.Apps[name], p.cluster.Node))
+		p.Balancer.Picker(name).Configure(balanceOf(c.Apps.Named(name), p.cluster.Node))
 		p.Proxy.Steer(name)
 	}
 	return p.requests.keep(before, c, changed)

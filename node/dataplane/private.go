@@ -61,7 +61,7 @@ type first struct {
 // keyFor is the listener of a worker that the requests of its app's hosts are given to. A program may have others for its own purposes, such as metrics and admin pages: those
 // are not to be public because the app is. Where the port is named, it is that one alone.
 func (r *routes) keyFor(to web.At) (key string, ok bool) {
-	port := cmp.Or(to.Port, intended(r.cluster.State().Apps[to.App]))
+	port := cmp.Or(to.Port, intended(r.cluster.State().Apps.Named(to.App)))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var best listenKey
@@ -113,7 +113,7 @@ func intended(app spec.App) int {
 
 // public reports whether a port that an app wants is one of all sites, on which its own hosts are served.
 func public(c *spec.Cluster, app string, port int) bool {
-	w := c.Apps[app].Web
+	w := c.Apps.Named(app).Web
 	if len(w.Hosts)+len(w.Paths) == 0 {
 		return false
 	}
@@ -129,7 +129,7 @@ type sitePorts struct{ *routes }
 
 // stand has a worker listen on a port of all sites.
 func (r sitePorts) stand(k listenKey, port int) (netip.AddrPort, error) {
-	if r.cluster.State().Apps[k.app].Web.TLS == spec.TLSPassthrough { // clients that speak TLS with the workers are placed like a listener's clients
+	if r.cluster.State().Apps.Named(k.app).Web.TLS == spec.TLSPassthrough { // clients that speak TLS with the workers are placed like a listener's clients
 		if _, err := r.open(k, "127.0.0.1", 0, false); err != nil {
 			return netip.AddrPort{}, err
 		}
@@ -166,7 +166,7 @@ func (r sitePorts) regain(c *spec.Cluster) {
 	lacking := make(map[listenKey]first)
 	r.mu.Lock()
 	for k, workers := range r.held {
-		if now := r.data[k]; len(workers) > 0 && now.port > 0 && !open[k] && !c.Apps[k.app].Stopped && !public(c, k.app, now.port) {
+		if now := r.data[k]; len(workers) > 0 && now.port > 0 && !open[k] && !c.Apps.Named(k.app).Stopped && !public(c, k.app, now.port) {
 			lacking[k] = now
 		}
 	}

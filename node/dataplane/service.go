@@ -83,7 +83,7 @@ func leaveAlone(r *routes, k listenKey) {
 
 func serviceHooks(r *routes) supervisor.ServiceHooks {
 	sole := func(name string) bool {
-		app := r.cluster.State().Apps[name]
+		app := r.cluster.State().Apps.Named(name)
 		return app.Service.Connect == "" && app.Placement.Total == 1
 	}
 	return supervisor.ServiceHooks{OnReset: r.resetCarried, Sole: sole, Listeners: func(app string) (out []netip.AddrPort) {

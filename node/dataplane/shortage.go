@@ -98,7 +98,7 @@ func (p *Plane) shortageCounts() []telemetry.Count {
 // crowdWarnings are about apps that have turned clients away within the last minute, because more came than their workers serve.
 func (p *Plane) crowdWarnings(now time.Time) []api.Warning {
 	var out []api.Warning
-	for app := range p.cluster.State().Apps {
+	for app := range p.cluster.State().Apps.Names() {
 		picker := p.Balancer.Lookup(app)
 		if picker == nil {
 			continue

@@ -22,7 +22,7 @@ const vacantFor = 10 * time.Second
 func (p *Plane) giveBack(c *spec.Cluster, now time.Time) {
 	for _, l := range p.Proxy.Listeners() {
 		k := listenKey{l.App, l.Key}
-		app, ok := c.Apps[l.App]
+		app, ok := c.Apps.Lookup(l.App)
 		if !ok || !p.routes.vacant(k) || p.Supervisor.Coming(l.App) {
 			p.routes.occupied(k)
 			continue
@@ -117,7 +117,7 @@ func (r *routes) clear(app string, port int) bool {
 	cleared := false
 	apps := r.cluster.State().Apps
 	for _, l := range r.at(port) {
-		given := slices.ContainsFunc(apps[l.App].Listen, func(addr string) bool {
+		given := slices.ContainsFunc(apps.Named(l.App).Listen, func(addr string) bool {
 			_, p, err := net.SplitHostPort(addr)
 			return err == nil && p == strconv.Itoa(port)
 		})
@@ -127,7 +127,7 @@ func (r *routes) clear(app string, port int) bool {
 		r.log.Info("a port goes to another app", "app", app, "addr", l.Addr, "reason", l.App+" does not listen there any more")
 		r.Proxy.Release(l.App, l.Key)
 		cleared = true
-		for _, addr := range apps[l.App].Learned {
+		for _, addr := range apps.Named(l.App).Learned {
 			if key, _, _, ok := keyOf(addr); ok && key == l.Key {
 				r.learner.note(learnt{app: l.App, addr: addr, gone: true})
 			}

@@ -173,7 +173,7 @@ func TestNeededReleases(t *testing.T) {
 		a.Release = i
 		return a
 	}
-	c := &spec.Cluster{ID: "c", Apps: map[string]spec.App{"shop": app(11)}, History: map[string][]spec.Past{}}
+	c := &spec.Cluster{ID: "c", Apps: spec.NewApps(map[string]spec.App{"shop": app(11)}), History: map[string][]spec.Past{}}
 	for i := uint64(1); i < 11; i++ {
 		past := spec.Past{App: app(i)}
 		if i == 10 {

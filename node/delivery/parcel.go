@@ -184,7 +184,7 @@ type release struct {
 // before finds the app as it runs now, or ran last, on files of the same project.
 func (p *parcel) before() spec.App {
 	c := p.d.o.Cluster.State()
-	past, ok := c.Past(p.app.Name, c.Apps[p.app.Name].Rollout.Stable)
+	past, ok := c.Past(p.app.Name, c.Apps.Named(p.app.Name).Rollout.Stable)
 	if !ok {
 		past, ok = c.Served(p.app.Name)
 	}

@@ -226,7 +226,7 @@ func TestLeftBehind(t *testing.T) {
 	d := opened(t)
 	r := packed(t, d, map[string]string{"server.js": "x", "public/a.css": "a"})
 	app := deployed(spec.Bundle{Name: r.bundle.String(), Project: "shop"})
-	c := &spec.Cluster{ID: "c", Apps: map[string]spec.App{"shop": deployed(spec.Bundle{Name: strings.Repeat("1", 64), Project: "shop"})}}
+	c := &spec.Cluster{ID: "c", Apps: spec.NewApps(map[string]spec.App{"shop": deployed(spec.Bundle{Name: strings.Repeat("1", 64), Project: "shop"})})}
 	for i := range 3 { // so many that served since
 		past := deployed(spec.Bundle{Name: fmt.Sprintf("%016d%048d", i+2, 0), Project: "shop"})
 		past.Release = uint64(i + 2)

@@ -32,8 +32,8 @@ type needs struct {
 func (d *Doctor) needs() needs {
 	node, state := d.o.Joiner.Cluster.Node, d.o.Joiner.Cluster.State()
 	out := needs{programs: make(map[string]string)}
-	for _, name := range slices.Sorted(maps.Keys(state.Apps)) {
-		app, _ := state.For(state.Apps[name], node)
+	for name := range state.Apps.Names() {
+		app, _ := state.For(state.Apps.Named(name), node)
 		if app.Stopped || d.o.Given(app) == 0 {
 			continue
 		}

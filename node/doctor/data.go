@@ -78,7 +78,7 @@ func (d *Doctor) scanApps(ctx context.Context, in api.DataRequest) (out []api.Ch
 	node, state := d.o.Joiner.Cluster.Node, d.o.Joiner.Cluster.State()
 	var partial []string
 	for _, name := range in.Apps {
-		app, known := state.Apps[name]
+		app, known := state.Apps.Lookup(name)
 		// An app with serves replicates its own data.
 		if !known || app.Stopped || d.o.Given(app) == 0 || !app.Service.IsZero() || app.Dir == "/" {
 			continue
@@ -163,7 +163,7 @@ func (d *Doctor) servers(app spec.App, noWorkers []string) (n int) {
 // hasSingleSibling reports whether another app uses the same folder and runs on this server alone. The data is then
 // probably that app's. If it is not, the other servers find theirs.
 func (d *Doctor) hasSingleSibling(state *spec.Cluster, app spec.App, noWorkers []string) bool {
-	for _, other := range state.Apps {
+	for _, other := range state.Apps.All() {
 		if other.Dir == app.Dir && other.Bundle.Project == app.Bundle.Project && slices.Equal(other.Bundle.SharedPaths, app.Bundle.SharedPaths) &&
 			!other.Stopped && !other.Placement.Once() && d.o.Given(other) > 0 && d.servers(other, noWorkers) == 1 {
 			return true

@@ -71,7 +71,7 @@ func (d *Doctor) diagnose(ctx context.Context, _ api.Request, _ api.None) (api.D
 		func() []api.Check { return d.warnings(ctx) },
 		func() []api.Check { return d.server(ctx) },
 		func() []api.Check {
-			return d.dataChecks(ctx, slices.Sorted(maps.Keys(d.o.Joiner.Cluster.State().Apps)))
+			return d.dataChecks(ctx, slices.Collect(d.o.Joiner.Cluster.State().Apps.Names()))
 		},
 		func() []api.Check { return named(d.o.Joiner.Cluster.Node, lookedUp(ctx, d.o.Settings)) },
 	}

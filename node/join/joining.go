@@ -30,7 +30,7 @@ func (j *Joiner) hello() api.Hello {
 		return h
 	}
 	st := j.Cluster.Store.State()
-	h.Cluster, h.Configured = st.ID, len(st.Apps) > 0
+	h.Cluster, h.Configured = st.ID, st.Apps.Len() > 0
 	if alive := j.Cluster.Alive(); alive > 0 {
 		h.Members = alive
 	}

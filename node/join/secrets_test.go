@@ -103,7 +103,7 @@ func TestReseal(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := maps.Clone(sealed.Process.SecretEnv)
-	c := &spec.Cluster{Apps: map[string]spec.App{"web": sealed}}
+	c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": sealed})}
 	text := sealed.Process.SecretEnv["TOKEN"]
 	values := resealed(c, "web", []mux.Key{*from, *to}, *to)
 	if !maps.Equal(before, sealed.Process.SecretEnv) || len(values) != 1 {
@@ -117,7 +117,7 @@ func TestReseal(t *testing.T) {
 	if again, err := fresh.SealSecrets(withSecrets(map[string]string{"TOKEN": "s3cret"}), spec.App{}); err != nil || !again.SameProcess(moved) {
 		t.Errorf("the same value is another release afterwards: %v", err)
 	}
-	c.Apps["web"], c.History = moved, map[string][]spec.Past{"web": {{App: sealed}}}
+	c.Apps, c.History = c.Apps.With("web", moved), map[string][]spec.Past{"web": {{App: sealed}}}
 	if values := resealed(c, "web", []mux.Key{*from}, *to); len(values) != 1 || values[text] == "" {
 		t.Errorf("of a former release: %v", values)
 	}

@@ -62,8 +62,8 @@ func (p *placer) round(ctx context.Context) bool {
 	busy := make(map[string]int)
 	var apps []spec.App
 	for _, name := range p.counted.In(c, isCounted) {
-		apps = append(apps, c.Apps[name])
-		for node, k := range c.Apps[name].Placed {
+		apps = append(apps, c.Apps.Named(name))
+		for node, k := range c.Apps.Named(name).Placed {
 			busy[node] += k
 		}
 	}

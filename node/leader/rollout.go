@@ -65,7 +65,7 @@ func (r roller) round(ctx context.Context) bool {
 	}
 	all := r.l.o.All(ctx, api.Brief(open...))
 	for _, name := range open {
-		app := c.Apps[name]
+		app := c.Apps.Named(name)
 		if err := r.step(ctx, app, all); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrConflict) {
 			r.l.log.Warn("cannot take the rollout on, trying again", "app", app.Name, "release", app.Release, "err", err)
 		}

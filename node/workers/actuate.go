@@ -18,7 +18,7 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 	resync := w.review.begin(c, w.plane.Supervisor.Status)
 	deleted := false
 	for name := range w.review.apps {
-		app, exists := c.Apps[name]
+		app, exists := c.Apps.Lookup(name)
 		wanted, slots := reconcile.Want{App: name, Stopped: true}, w.slotsOf(name)
 		if exists {
 			wanted = w.wantOf(c, app)
@@ -32,7 +32,7 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 	}
 	if resync || deleted {
 		w.plane.Tidy(func(app string) bool {
-			_, wanted := c.Apps[app]
+			wanted := c.Apps.Has(app)
 			return wanted || slices.ContainsFunc(have, func(h reconcile.Have) bool { return h.App == app })
 		})
 	}
@@ -62,7 +62,7 @@ func (w *Workers) Do(s reconcile.Step) {
 		return
 	}
 	c := w.cluster.State()
-	app, ok := c.Apps[s.App]
+	app, ok := c.Apps.Lookup(s.App)
 	if !ok {
 		return // the next round sees it gone
 	}

@@ -88,7 +88,7 @@ func (w *Workers) noteRuns(ctx context.Context) {
 		slots = append(slots, w.plane.Supervisor.StatusOf(name)...)
 	}
 	for _, s := range slots {
-		app := c.Apps[s.App]
+		app := c.Apps.Named(s.App)
 		if !app.Restart.Off || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
 			continue
 		}

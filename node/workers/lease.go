@@ -145,7 +145,7 @@ func (w *Workers) runsOnce() (placed, running []string) {
 		switch {
 		case w.plane.Supervisor.Runs(name):
 			running = append(running, name)
-		case c.Apps[name].Placed[w.cluster.Node] > 0:
+		case c.Apps.Named(name).Placed[w.cluster.Node] > 0:
 			placed = append(placed, name)
 		}
 	}

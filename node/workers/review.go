@@ -31,8 +31,8 @@ func (r *review) begin(c *spec.Cluster, slots func() []supervisor.Status) (resyn
 		}
 		return false
 	}
-	r.apps = make(map[string]bool, len(c.Apps))
-	for name := range c.Apps {
+	r.apps = make(map[string]bool, c.Apps.Len())
+	for name := range c.Apps.Names() {
 		r.apps[name] = true
 	}
 	for _, s := range slots() { // adopted workers may belong to deleted apps

@@ -14,9 +14,9 @@ func TestReviewTakesChangedApps(t *testing.T) {
 	var r review
 	round := func(modified map[string]uint64, want string) {
 		t.Helper()
-		c := &spec.Cluster{Apps: make(map[string]spec.App)}
+		c := &spec.Cluster{Apps: spec.NewApps(make(map[string]spec.App))}
 		for name, index := range modified {
-			c.Apps[name] = spec.App{Standing: spec.Standing{Modified: index}}
+			c.Apps = c.Apps.With(name, spec.App{Standing: spec.Standing{Modified: index}})
 		}
 		r.begin(c, func() []supervisor.Status { return []supervisor.Status{{App: "orphan"}} })
 		if got := strings.Join(slices.Sorted(maps.Keys(r.apps)), " "); got != want {

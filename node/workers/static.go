@@ -67,7 +67,7 @@ func (w *Workers) ResumeStatic() {
 	want, have, _ := w.State()
 	apps := w.cluster.State().Apps
 	for _, step := range reconcile.Plan(want, have) {
-		if step.Kind == reconcile.Start && apps[step.App].Serves() {
+		if step.Kind == reconcile.Start && apps.Named(step.App).Serves() {
 			w.Do(step)
 		}
 	}

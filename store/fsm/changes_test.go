@@ -27,7 +27,7 @@ func TestRememberedChangesAreAllChanges(t *testing.T) {
 		states = append(states, now)
 		for _, c := range []*spec.Cluster{now, states[len(states)-2]} { // another goroutine may be behind
 			var want []string
-			for name, a := range c.Apps {
+			for name, a := range c.Apps.All() {
 				if test(c, a) {
 					want = append(want, name)
 				}

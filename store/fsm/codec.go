@@ -111,7 +111,7 @@ func versionOfState(c *spec.Cluster) byte {
 	case len(c.Settings) > 0:
 		v = thirdVersion
 	}
-	for _, app := range c.Apps {
+	for _, app := range c.Apps.All() {
 		v = max(v, versionOfApp(app))
 	}
 	for _, list := range c.History {

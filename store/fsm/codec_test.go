@@ -128,11 +128,11 @@ func TestPlainFrames(t *testing.T) {
 		if err != nil || b[1] != want {
 			t.Errorf("version %d, %v, want %d", b[1], err, want)
 		}
-		state := &spec.Cluster{Apps: map[string]spec.App{"web": c.Put.App}}
+		state := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": c.Put.App})}
 		if b, err = EncodeState(state); err != nil || b[1] != want {
 			t.Errorf("a state: version %d, %v, want %d", b[1], err, want)
 		}
-		state = &spec.Cluster{Apps: map[string]spec.App{"web": plain.Put.App}, History: map[string][]spec.Past{"web": {{App: c.Put.App}}}}
+		state = &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": plain.Put.App}), History: map[string][]spec.Past{"web": {{App: c.Put.App}}}}
 		if b, err = EncodeState(state); err != nil || b[1] != want {
 			t.Errorf("a state with a history: version %d, %v, want %d", b[1], err, want)
 		}
@@ -145,7 +145,7 @@ func TestSettingsNeedTheThirdFrame(t *testing.T) {
 	if err != nil || string(b[10:]) != `{"values":{"forward":"plain"}}` || b[0] != 7 || b[1] != 3 {
 		t.Errorf("%q, %v", b, err)
 	}
-	b, err = EncodeState(&spec.Cluster{Apps: map[string]spec.App{}, Settings: map[string]string{"forward": "plain"}})
+	b, err = EncodeState(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Settings: map[string]string{"forward": "plain"}})
 	if err != nil || b[1] != 3 {
 		t.Errorf("%q, %v", b, err)
 	}
@@ -164,7 +164,7 @@ func TestAdmissionsNeedTheNewestFrame(t *testing.T) {
 			t.Errorf("%q, %v", b, err)
 		}
 	}
-	for _, c := range []*spec.Cluster{{Apps: map[string]spec.App{}, Trusted: trusted}, {Apps: map[string]spec.App{}, Tokens: map[string]spec.Token{"h": {}}}} {
+	for _, c := range []*spec.Cluster{{Apps: spec.NewApps(map[string]spec.App{}), Trusted: trusted}, {Apps: spec.NewApps(map[string]spec.App{}), Tokens: map[string]spec.Token{"h": {}}}} {
 		if b, err := EncodeState(c); err != nil || b[1] != fourthVersion {
 			t.Errorf("%q, %v", b, err)
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -34,7 +33,7 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	rest := *c
-	rest.Apps, rest.History = nil, nil
+	rest.Apps, rest.History = spec.Apps{}, nil
 	text, err := json.Marshal(rest)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -48,7 +47,7 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 			histories = append(histories, one.history)
 		}
 	}
-	before, after, _ := bytes.Cut(text, []byte(`,"apps":null`))
+	before, after, _ := bytes.Cut(text, []byte(`,"apps":{}`))
 	e.frame = append(e.frame[:0], make([]byte, headerBytes)...)
 	e.frame = appendObject(append(e.frame, before...), "apps", apps)
 	if len(histories) > 0 {
@@ -62,15 +61,15 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 func (e *StateEncoder) update(c *spec.Cluster) error {
 	var changed []string
 	e.apps = slices.DeleteFunc(e.apps, func(one *encodedApp) bool {
-		now := c.Apps[one.name].Standing
+		now := c.Apps.Named(one.name).Standing
 		stale := now.Modified != one.modified || now.Ran != one.ran
 		if stale && now.Modified != 0 {
 			changed = append(changed, one.name)
 		}
 		return stale
 	})
-	if len(e.apps)+len(changed) < len(c.Apps) { // some are new
-		changed = slices.Collect(maps.Keys(c.Apps))
+	if len(e.apps)+len(changed) < c.Apps.Len() { // some are new
+		changed = slices.Collect(c.Apps.Names())
 	}
 	for _, name := range changed {
 		i, found := slices.BinarySearchFunc(e.apps, name, func(one *encodedApp, name string) int { return strings.Compare(one.name, name) })
@@ -87,7 +86,7 @@ func (e *StateEncoder) update(c *spec.Cluster) error {
 }
 
 func encodeApp(c *spec.Cluster, name string) (one *encodedApp, err error) {
-	app := c.Apps[name]
+	app := c.Apps.Named(name)
 	one = &encodedApp{name: name, modified: app.Modified, ran: app.Ran, version: versionOfApp(app)}
 	if one.app, err = member(name, app); err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func New(publish func(*spec.Cluster)) *Machine {
 		publish = func(*spec.Cluster) {}
 	}
 	m := &Machine{publish: publish}
-	m.state.Store(&spec.Cluster{Apps: map[string]spec.App{}})
+	m.state.Store(&spec.Cluster{})
 	return m
 }
 
@@ -79,8 +79,8 @@ func (m *Machine) set(c *spec.Cluster) {
 	m.publish(c)
 }
 
-// change applies c to next, whose Index is already the command's. It replaces next.Apps instead of writing to it, for
-// the map is shared with the states before. It changes no app but the one that it returns.
+// change applies c to next, whose Index is already the command's. It replaces the maps of next instead of writing to
+// them, for they are shared with the states before. It changes no app but the one that it returns.
 func change(next *spec.Cluster, c Command) (*spec.App, error) {
 	switch {
 	case c.Found != nil:
@@ -126,7 +126,7 @@ func found(next *spec.Cluster, f *Found) error {
 
 func put(next *spec.Cluster, p *Put) (*spec.App, error) {
 	app := p.App
-	old, exists := next.Apps[app.Name]
+	old, exists := next.Apps.Lookup(app.Name)
 	switch {
 	case exists && p.PrevModified == 0:
 		return nil, fmt.Errorf("app %s: %w", app.Name, ErrExists)
@@ -134,7 +134,7 @@ func put(next *spec.Cluster, p *Put) (*spec.App, error) {
 		return nil, fmt.Errorf("app %s: %w", app.Name, ErrNotFound)
 	case exists && p.PrevModified != Any && p.PrevModified != old.Modified:
 		return nil, fmt.Errorf("app %s: %w", app.Name, ErrConflict)
-	case !exists && len(next.Apps) >= spec.MaxApps:
+	case !exists && next.Apps.Len() >= spec.MaxApps:
 		return nil, fmt.Errorf("%w apps: at most %d", ErrTooMany, spec.MaxApps)
 	}
 	app.Standing = old.Standing
@@ -153,15 +153,14 @@ func put(next *spec.Cluster, p *Put) (*spec.App, error) {
 }
 
 func remove(next *spec.Cluster, d *Delete) (*spec.App, error) {
-	old, exists := next.Apps[d.Name]
+	old, exists := next.Apps.Lookup(d.Name)
 	switch {
 	case !exists:
 		return nil, fmt.Errorf("app %s: %w", d.Name, ErrNotFound)
 	case d.PrevModified != 0 && d.PrevModified != Any && d.PrevModified != old.Modified:
 		return nil, fmt.Errorf("app %s: %w", d.Name, ErrConflict)
 	}
-	next.Apps = maps.Clone(next.Apps)
-	delete(next.Apps, d.Name)
+	next.Apps = next.Apps.Without(d.Name)
 	if len(next.History[d.Name]) > 0 {
 		next.History = maps.Clone(next.History)
 		delete(next.History, d.Name)
@@ -170,7 +169,7 @@ func remove(next *spec.Cluster, d *Delete) (*spec.App, error) {
 }
 
 func learn(next *spec.Cluster, l *Learn) (*spec.App, error) {
-	app, exists := next.Apps[l.App]
+	app, exists := next.Apps.Lookup(l.App)
 	if !exists {
 		return nil, fmt.Errorf("app %s: %w", l.App, ErrNotFound)
 	}
@@ -188,10 +187,9 @@ func learn(next *spec.Cluster, l *Learn) (*spec.App, error) {
 	return store(next, app), nil
 }
 
-// store puts app, modified now, into a copy of the apps.
+// store puts app, modified now, into the next state.
 func store(next *spec.Cluster, app spec.App) *spec.App {
 	app.Modified = next.Index
-	next.Apps = maps.Clone(next.Apps)
-	next.Apps[app.Name] = app
+	next.Apps = next.Apps.With(app.Name, app)
 	return &app
 }

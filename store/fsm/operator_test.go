@@ -76,7 +76,7 @@ func TestOperators(t *testing.T) {
 	}
 	back, err := DecodeState(b)
 	stored := cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".recent" }, cmp.Ignore())
-	if d := cmp.Diff(m.State(), back, stored); err != nil || d != "" {
+	if d := cmp.Diff(m.State(), back, stored, cmp.AllowUnexported(spec.Apps{})); err != nil || d != "" {
 		t.Errorf("%v (-want +got):\n%s", err, d)
 	}
 }

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"maps"
 
 	"meshnode/store/spec"
 )
@@ -40,7 +39,7 @@ func (p *Place) validate() error {
 }
 
 func place(next *spec.Cluster, p *Place) (*spec.App, error) {
-	app, exists := next.Apps[p.App]
+	app, exists := next.Apps.Lookup(p.App)
 	switch {
 	case !exists:
 		return nil, fmt.Errorf("app %s: %w", p.App, ErrNotFound)
@@ -53,12 +52,11 @@ func place(next *spec.Cluster, p *Place) (*spec.App, error) {
 
 // ran leaves App.Modified as it is: nobody who changes the app has to look again.
 func ran(next *spec.Cluster, r *Ran) (*spec.App, error) {
-	app, exists := next.Apps[r.App]
+	app, exists := next.Apps.Lookup(r.App)
 	if !exists {
 		return nil, fmt.Errorf("app %s: %w", r.App, ErrNotFound)
 	}
 	app.Ran = r.Ran
-	next.Apps = maps.Clone(next.Apps)
-	next.Apps[r.App] = app
+	next.Apps = next.Apps.With(r.App, app)
 	return &app, nil
 }

@@ -80,7 +80,7 @@ func refuse(next *spec.Cluster, r *Refuse) (*spec.App, error) {
 
 // rolling returns the app if that release of it is being rolled out.
 func rolling(next *spec.Cluster, name string, release uint64) (spec.App, error) {
-	app, exists := next.Apps[name]
+	app, exists := next.Apps.Lookup(name)
 	switch {
 	case !exists:
 		return app, fmt.Errorf("app %s: %w", name, ErrNotFound)

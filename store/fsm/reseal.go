@@ -49,7 +49,7 @@ func reseal(next *spec.Cluster, r *Reseal) (*spec.App, error) {
 		}
 		return nil, nil
 	}
-	app, exists := next.Apps[r.App]
+	app, exists := next.Apps.Lookup(r.App)
 	if !exists {
 		return nil, fmt.Errorf("app %s: %w", r.App, ErrNotFound)
 	}

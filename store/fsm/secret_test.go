@@ -83,7 +83,7 @@ func TestSecretsNeedTheNewestFrame(t *testing.T) {
 	if b, err := Encode(Command{Reseal: &Reseal{App: "web"}}); err != nil || b[1] != fourthVersion {
 		t.Errorf("the secret variables of an app: %q, %v", b, err)
 	}
-	if b, err := EncodeState(&spec.Cluster{Apps: map[string]spec.App{}, Secrets: map[string]spec.Secret{"a": {}}}); err != nil || b[1] != fifthVersion {
+	if b, err := EncodeState(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{"a": {}}}); err != nil || b[1] != fifthVersion {
 		t.Errorf("%q, %v", b, err)
 	}
 }

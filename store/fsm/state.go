@@ -15,6 +15,12 @@ func EncodeState(c *spec.Cluster) ([]byte, error) {
 	return encodeFrame(kindState, c, MaxStateBytes)
 }
 
+// storedState reads the apps as a map, so that the decoder refuses their unknown fields too.
+type storedState struct {
+	spec.Cluster
+	Apps map[string]spec.App `json:"apps"`
+}
+
 // DecodeState returns the state that b holds. It fails with ErrCorrupt, ErrUnsupported or ErrTooLarge.
 func DecodeState(b []byte) (*spec.Cluster, error) {
 	kind, body, err := decodeFrame(b, MaxStateBytes)
@@ -24,13 +30,15 @@ func DecodeState(b []byte) (*spec.Cluster, error) {
 	if kind != kindState {
 		return nil, fmt.Errorf("kind %d is no state: %w", kind, ErrCorrupt)
 	}
-	c, err := decodeBody[spec.Cluster](body)
+	stored, err := decodeBody[storedState](body)
 	if err != nil {
 		return nil, err
 	}
-	if c.Apps == nil || len(c.Apps) > spec.MaxApps {
-		return nil, fmt.Errorf("%d apps in a state: %w", len(c.Apps), ErrCorrupt)
+	if stored.Apps == nil || len(stored.Apps) > spec.MaxApps {
+		return nil, fmt.Errorf("%d apps in a state: %w", len(stored.Apps), ErrCorrupt)
 	}
+	c := stored.Cluster
+	c.Apps = spec.NewApps(stored.Apps)
 	if len(c.Trusted) > spec.MaxTrusted || len(c.Tokens) > spec.MaxTokens {
 		return nil, fmt.Errorf("%d servers that were let in and %d tokens in a state: %w", len(c.Trusted), len(c.Tokens), ErrCorrupt)
 	}
@@ -43,7 +51,7 @@ func DecodeState(b []byte) (*spec.Cluster, error) {
 	if len(c.Secrets) > spec.MaxSecrets {
 		return nil, fmt.Errorf("%d secrets in a state: %w", len(c.Secrets), ErrCorrupt)
 	}
-	for name, app := range c.Apps {
+	for name, app := range c.Apps.All() {
 		if app.Name != name {
 			return nil, fmt.Errorf("app %q is filed under %q: %w", app.Name, name, ErrCorrupt)
 		}
@@ -52,11 +60,11 @@ func DecodeState(b []byte) (*spec.Cluster, error) {
 		}
 	}
 	for name, past := range c.History {
-		if _, ok := c.Apps[name]; !ok || len(past) > spec.MaxHistory {
+		if !c.Apps.Has(name) || len(past) > spec.MaxHistory {
 			return nil, fmt.Errorf("%d former releases of app %q: %w", len(past), name, ErrCorrupt)
 		}
 	}
-	return c, nil
+	return &c, nil
 }
 
 // Restore replaces the state by the one that r holds and ends a halt. On failure the machine stays as it was.

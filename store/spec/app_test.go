@@ -204,16 +204,16 @@ func TestSameProcess(t *testing.T) {
 }
 
 func TestHash(t *testing.T) {
-	a := &Cluster{ID: "c", Index: 5, Apps: map[string]App{"x": valid(), "y": valid()}}
-	b := &Cluster{ID: "c", Index: 9, Apps: map[string]App{"y": valid(), "x": valid()}}
+	a := &Cluster{ID: "c", Index: 5, Apps: NewApps(map[string]App{"x": valid(), "y": valid()})}
+	b := &Cluster{ID: "c", Index: 9, Apps: NewApps(map[string]App{"y": valid(), "x": valid()})}
 	if a.Hash() != b.Hash() {
 		t.Error("the same content has two hashes")
 	}
-	b.Apps["y"] = App{Name: "y"}
+	b.Apps = b.Apps.With("y", App{Name: "y"})
 	if a.Hash() == b.Hash() || a.Hash() == (&Cluster{ID: "d", Apps: a.Apps}).Hash() {
 		t.Error("two contents have one hash")
 	}
-	if (&Cluster{}).Hash() != (&Cluster{Apps: map[string]App{}}).Hash() {
+	if (&Cluster{}).Hash() != (&Cluster{Apps: NewApps(map[string]App{})}).Hash() {
 		t.Error("no apps and an empty map of them differ")
 	}
 }
@@ -226,7 +226,7 @@ func TestJSONNames(t *testing.T) {
 	a.Namespace, a.Process.User, a.Rollout = "n", "app", Rollout{Stable: 3, Nodes: []string{"h1"}}
 	a.Newest, a.Since = 5, 7
 	past := Past{App: App{Name: "web"}, Refused: "why", Node: "h2", Tail: []string{"boom"}}
-	got, err := json.Marshal(Cluster{ID: "c", Index: 1, Apps: map[string]App{"web": a}, History: map[string][]Past{"web": {past}}})
+	got, err := json.Marshal(Cluster{ID: "c", Index: 1, Apps: NewApps(map[string]App{"web": a}), History: map[string][]Past{"web": {past}}})
 	if err != nil {
 		t.Fatal(err)
 	}

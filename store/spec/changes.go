@@ -39,7 +39,7 @@ func (c *Cluster) ChangedApps(before *Cluster) (names []string) {
 		return c.compareApps(before)
 	}
 	for _, m := range commits {
-		if c.Apps[m.app].Modified != before.Apps[m.app].Modified && !slices.Contains(names, m.app) {
+		if c.Apps.Named(m.app).Modified != before.Apps.Named(m.app).Modified && !slices.Contains(names, m.app) {
 			names = append(names, m.app)
 		}
 	}
@@ -48,20 +48,20 @@ func (c *Cluster) ChangedApps(before *Cluster) (names []string) {
 
 func (c *Cluster) compareApps(before *Cluster) (names []string) {
 	kept := 0
-	for name := range c.Apps { // an App is too large to copy for one field
-		_, existed := before.Apps[name]
+	for name := range c.Apps.Names() {
+		existed := before.Apps.Has(name)
 		if existed {
 			kept++
 		}
-		if !existed || c.Apps[name].Modified != before.Apps[name].Modified {
+		if !existed || c.Apps.Named(name).Modified != before.Apps.Named(name).Modified {
 			names = append(names, name)
 		}
 	}
-	if kept == len(before.Apps) {
+	if kept == before.Apps.Len() {
 		return names
 	}
-	for name := range before.Apps {
-		if _, exists := c.Apps[name]; !exists {
+	for name := range before.Apps.Names() {
+		if !c.Apps.Has(name) {
 			names = append(names, name)
 		}
 	}
@@ -76,7 +76,7 @@ func (c *Cluster) OnlyRollouts(before *Cluster) (names []string, only bool) {
 	}
 	names = c.ChangedApps(before)
 	return names, !slices.ContainsFunc(names, func(name string) bool {
-		return !reflect.DeepEqual(c.Apps[name].withoutRollout(), before.Apps[name].withoutRollout())
+		return !reflect.DeepEqual(c.Apps.Named(name).withoutRollout(), before.Apps.Named(name).withoutRollout())
 	})
 }
 
@@ -85,8 +85,8 @@ func (c *Cluster) OnlyRollouts(before *Cluster) (names []string, only bool) {
 func (c *Cluster) MidRollout(before *Cluster) bool {
 	commits, known := c.since(before)
 	if !known || slices.ContainsFunc(commits, func(m commit) bool {
-		rollout := c.Apps[m.app].Rollout
-		return !rollout.Open() || rollout.Hold > 0 || c.Apps[m.app].Ran != before.Apps[m.app].Ran
+		rollout := c.Apps.Named(m.app).Rollout
+		return !rollout.Open() || rollout.Hold > 0 || c.Apps.Named(m.app).Ran != before.Apps.Named(m.app).Ran
 	}) {
 		return false
 	}

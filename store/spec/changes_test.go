@@ -9,7 +9,7 @@ import (
 func TestOnlyRollouts(t *testing.T) {
 	a := App{Name: "a", Standing: Standing{Created: 1, Modified: 1}}
 	b := App{Name: "b", Standing: Standing{Created: 2, Modified: 2}}
-	before := &Cluster{Apps: map[string]App{"a": a, "b": b}}
+	before := &Cluster{Apps: NewApps(map[string]App{"a": a, "b": b})}
 	for what, test := range map[string]struct {
 		change  func(*App)
 		changed string
@@ -25,7 +25,7 @@ func TestOnlyRollouts(t *testing.T) {
 		next := b
 		next.Modified = 4
 		test.change(&next)
-		names, only := (&Cluster{Apps: map[string]App{"a": a, next.Name: next}}).OnlyRollouts(before)
+		names, only := (&Cluster{Apps: NewApps(map[string]App{"a": a, next.Name: next})}).OnlyRollouts(before)
 		if slices.Sort(names); strings.Join(names, "") != test.changed || only != test.only {
 			t.Errorf("%s: %v, %v", what, names, only)
 		}

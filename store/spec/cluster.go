@@ -19,8 +19,8 @@ type Cluster struct {
 	ID string `json:"id"`
 	// Index is the Raft index of the last command applied, whether it changed anything or was refused.
 	Index uint64 `json:"index"`
-	// Apps holds every app by its name. Never nil in a published value.
-	Apps map[string]App `json:"apps"`
+	// Apps holds every app by its name.
+	Apps Apps `json:"apps"`
 	// History holds the former releases of every app by its name, by number, at most MaxHistory of each.
 	History map[string][]Past `json:"history,omitempty"`
 	// Settings holds the settings that are not at their default, at most MaxSettings.
@@ -48,7 +48,7 @@ func (c *Cluster) GaveUp(id string) bool { return slices.Contains(c.Lost, id) }
 func (c *Cluster) Hash() string {
 	content := struct {
 		ID      string            `json:"id"`
-		Apps    map[string]App    `json:"apps"`
+		Apps    Apps              `json:"apps"`
 		History map[string][]Past `json:"history,omitempty"`
 
 		Settings  map[string]string   `json:"settings,omitempty"`
@@ -58,9 +58,6 @@ func (c *Cluster) Hash() string {
 		Operators map[string]Operator `json:"operators,omitempty"`
 		Secrets   map[string]Secret   `json:"secrets,omitempty"`
 	}{c.ID, c.Apps, c.History, c.Settings, c.Lost, c.Trusted, c.Tokens, c.Operators, c.Secrets}
-	if content.Apps == nil {
-		content.Apps = map[string]App{}
-	}
 	// Strings, numbers and maps of them always marshal, and encoding/json sorts the keys; only a NaN could fail here,
 	// and Validate and the decoder both refuse that.
 	text, err := json.Marshal(content)

@@ -6,7 +6,7 @@ func TestFor(t *testing.T) {
 	old, now := valid(), valid()
 	old.Release, old.Workers, old.Command = 3, 2, []string{"node", "old.js"}
 	now.Release, now.Workers, now.Rollout = 4, 5, Rollout{Stable: 3, Nodes: []string{"h1"}}
-	c := &Cluster{Apps: map[string]App{"web": now}, History: map[string][]Past{"web": {{App: old}}}}
+	c := &Cluster{Apps: NewApps(map[string]App{"web": now}), History: map[string][]Past{"web": {{App: old}}}}
 	if got, ok := c.For(now, "h1"); !ok || got.Release != 4 {
 		t.Errorf("the node whose turn it is runs %d, %v", got.Release, ok)
 	}

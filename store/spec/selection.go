@@ -25,7 +25,7 @@ func (s *Selection) In(c *Cluster, test func(*Cluster, App) bool) []string {
 	}
 	differs := false
 	for _, name := range c.ChangedApps(s.of) {
-		app, exists := c.Apps[name]
+		app, exists := c.Apps.Lookup(name)
 		passes := exists && test(c, app)
 		differs = differs || passes != s.apps[name]
 		if passes {

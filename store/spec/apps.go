@@ -1,0 +1,116 @@
+package spec
+
+import (
+	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
+)
+
+// Apps is an immutable table of apps by name. The zero value is empty. In JSON it is an object.
+//
+// Every commit makes a new table, and an App is large. So a table shares all unchanged apps with the table before, and
+// also its names and index unless an app was added or removed.
+type Apps struct {
+	names []string // sorted
+	apps  []*App   // in the order of names
+	index map[string]int
+}
+
+// NewApps returns a table with the contents of a map.
+func NewApps(byName map[string]App) Apps {
+	names := slices.Sorted(maps.Keys(byName))
+	apps := make([]*App, len(names))
+	for i, name := range names {
+		app := byName[name]
+		apps[i] = &app
+	}
+	return indexed(names, apps)
+}
+
+func indexed(names []string, apps []*App) Apps {
+	if len(names) == 0 {
+		return Apps{}
+	}
+	index := make(map[string]int, len(names))
+	for i, name := range names {
+		index[name] = i
+	}
+	return Apps{names, apps, index}
+}
+
+// Len returns the number of apps.
+func (t Apps) Len() int { return len(t.names) }
+
+// Has reports whether an app exists.
+func (t Apps) Has(name string) bool {
+	_, exists := t.index[name]
+	return exists
+}
+
+// Lookup returns an app, and reports whether it exists.
+func (t Apps) Lookup(name string) (App, bool) {
+	if i, exists := t.index[name]; exists {
+		return *t.apps[i], true
+	}
+	return App{}, false
+}
+
+// Named returns an app, or the zero App if it does not exist.
+func (t Apps) Named(name string) App {
+	app, _ := t.Lookup(name)
+	return app
+}
+
+// Names yields the names in sorted order.
+func (t Apps) Names() iter.Seq[string] { return slices.Values(t.names) }
+
+// All yields the apps, sorted by name.
+func (t Apps) All() iter.Seq2[string, App] {
+	return func(yield func(string, App) bool) {
+		for i, name := range t.names {
+			if !yield(name, *t.apps[i]) {
+				return
+			}
+		}
+	}
+}
+
+// With returns a table in which the name stands for the app.
+func (t Apps) With(name string, app App) Apps {
+	i, exists := slices.BinarySearch(t.names, name)
+	if !exists {
+		return indexed(slices.Insert(slices.Clone(t.names), i, name), slices.Insert(slices.Clone(t.apps), i, &app))
+	}
+	t.apps = slices.Clone(t.apps)
+	t.apps[i] = &app
+	return t
+}
+
+// Without returns a table that lacks the named app.
+func (t Apps) Without(name string) Apps {
+	i, exists := t.index[name]
+	if !exists {
+		return t
+	}
+	return indexed(slices.Delete(slices.Clone(t.names), i, i+1), slices.Delete(slices.Clone(t.apps), i, i+1))
+}
+
+// MarshalJSON implements json.Marshaler.
+func (t Apps) MarshalJSON() ([]byte, error) {
+	byName := make(map[string]*App, len(t.names))
+	for i, name := range t.names {
+		byName[name] = t.apps[i]
+	}
+	return json.Marshal(byName)
+}
+
+// UnmarshalJSON implements json.Unmarshaler. It ignores unknown fields, whatever the caller's decoder does.
+func (t *Apps) UnmarshalJSON(text []byte) error {
+	var byName map[string]App
+	if err := json.Unmarshal(text, &byName); err != nil {
+		return err
+	}
+	*t = NewApps(byName)
+	return nil
+}
