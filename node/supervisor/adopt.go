@@ -197,6 +197,7 @@ func slotAt(s *Supervisor, app string, index int, release uint64) *slot {
 	if sl == nil {
 		sl = newSlot(s, app, index, release)
 		s.slots[app][index] = sl
+		s.minder.slots.add(sl)
 	}
 	return sl
 }
@@ -298,7 +299,7 @@ func (s *slot) resume() {
 			pr.last = p
 		}
 		if p == pr.cur {
-			s.runs.Store(&p.spec)
+			setSpec(s, &p.spec)
 		}
 		p.calm = s.calm(p.spec)
 		s.sup.wg.Go(func() { p.watch(s) })
@@ -385,6 +386,6 @@ func adoptRests(s *Supervisor, all []keeper.Kept) {
 		sl := slotAt(s, r.Spec.App, r.Status.Slot, r.Spec.Release)
 		sl.status, sl.rest.noted = r.Status, true
 		sl.procs.spec, sl.procs.begun = r.Spec, true
-		sl.runs.Store(&r.Spec)
+		setSpec(sl, &r.Spec)
 	}
 }

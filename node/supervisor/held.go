@@ -65,7 +65,7 @@ func (p *process) freed(q nodeipc.Query) bool {
 
 // reclaim has workers started again whose ports are free by now, and speaks of the others: a moment after they asked, for some apps try the next port.
 func (m *minder) reclaim(now time.Time) {
-	for _, sl := range m.sup.everySlot() {
+	for _, sl := range m.slots.list() {
 		p := sl.latest.Load()
 		if p == nil {
 			continue
@@ -238,16 +238,4 @@ func underPM2(pid int, command string) (string, bool) {
 		}
 	}
 	return "all", true
-}
-
-func (s *Supervisor) everySlot() []*slot {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var out []*slot
-	for _, slots := range s.slots {
-		for _, sl := range slots {
-			out = append(out, sl)
-		}
-	}
-	return out
 }

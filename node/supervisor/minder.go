@@ -27,12 +27,11 @@ const (
 const MaxSlots = 1024
 
 // minder replaces workers that run but should not go on as they are: too large, stuck, ill, due by the clock, or out of date because a
-// file changed. One worker of an app at a time, the successor first. The goroutine of run owns all but the rounds.
+// file changed. One worker of an app at a time, the successor first. The goroutine of run owns all but the slots and the rounds.
 type minder struct {
-	sup     *Supervisor
-	looks   int
-	last    time.Time
-	late    bool                       // this look is
+	sup   *Supervisor
+	slots mindedSlots
+	looking
 	heard   time.Time                  // when it was last looked who says nothing
 	silent  map[*process]time.Duration // how long those had waited for a processor that were silent at the last look
 	turns   map[string]turn            // by app: the replacement under way
@@ -45,6 +44,13 @@ type minder struct {
 	rounds map[string]round // by app
 	left   *legacy          // what a former process left, until the next look
 	news   bool             // the keeper does not know all yet that a successor needs
+}
+
+// looking is the state of the looks at all workers.
+type looking struct {
+	looks int
+	last  time.Time
+	late  bool // the present look is late
 }
 
 // minded is what the minder keeps of a worker.
@@ -95,6 +101,7 @@ func (m *minder) look(now time.Time) {
 	m.last = now
 	m.sup.starved.look()
 	all := m.sup.serving()
+	slices.SortFunc(all, func(a, b *process) int { return strings.Compare(a.ID, b.ID) }) // the order of replacements
 	before := m.silent
 	m.silent = make(map[*process]time.Duration)
 	for _, p := range all {
@@ -112,8 +119,14 @@ func (m *minder) look(now time.Time) {
 
 // recatch has workers replaced that bind their ports by themselves, once another of the app has shown that it serves in mode port.
 func (m *minder) recatch(all []*process, now time.Time) {
+	uncaught := make(map[string]bool)
 	for _, p := range all {
-		if p.Channel == nil || p.asked.Load() || !slices.ContainsFunc(all, func(o *process) bool { return o.App == p.App && len(o.Uncaught) > 0 }) {
+		if len(p.Uncaught) > 0 {
+			uncaught[p.App] = true
+		}
+	}
+	for _, p := range all {
+		if !uncaught[p.App] || p.Channel == nil || p.asked.Load() {
 			continue
 		}
 		m.again(p, renewal{worker: p.ID, reason: "it listens by itself, and its app runs in mode port"}, now)
@@ -273,37 +286,6 @@ func (m *minder) advance(all []*process, now time.Time) {
 			delete(m.queue, app)
 		}
 	}
-}
-
-// serving are the workers that are ready and nobody has told to end.
-func (s *Supervisor) serving() []*process {
-	var out []*process
-	s.mu.Lock()
-	for _, slots := range s.slots {
-		for _, sl := range slots {
-			if p := sl.serving.Load(); p != nil {
-				out = append(out, p)
-			}
-		}
-	}
-	s.mu.Unlock()
-	slices.SortFunc(out, func(a, b *process) int { return strings.Compare(a.ID, b.ID) })
-	return out
-}
-
-// running is what the workers here are started with, by app; of several releases the newest.
-func (s *Supervisor) running() map[string]*Spec {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	out := make(map[string]*Spec, len(s.slots))
-	for app, slots := range s.slots {
-		for _, sl := range slots {
-			if spec := sl.runs.Load(); spec != nil && (out[app] == nil || out[app].Release < spec.Release) {
-				out[app] = spec
-			}
-		}
-	}
-	return out
 }
 
 func (s *Supervisor) slot(app string, index int) *slot {

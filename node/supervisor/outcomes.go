@@ -69,7 +69,7 @@ func (s *slot) onProven() {
 // promote has a worker that is in the routing be the slot's own; the one before it goes.
 func (s *slot) promote(p *process, unproven bool) {
 	p.ready = true
-	s.runs.Store(&p.spec)
+	setSpec(s, &p.spec)
 	s.serving.Store(p)
 	s.procs.last = p
 	p.note(func(r *record) { r.Ready = true })

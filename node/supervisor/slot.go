@@ -214,7 +214,7 @@ func (s *slot) begin(spec Spec) {
 	s.rest.end()
 	s.procs.retry.Stop()
 	s.procs.spec, s.procs.begun, s.procs.over = spec, true, nil
-	s.runs.Store(&spec)
+	setSpec(s, &spec)
 	if s.spare(spec) || s.sleep(spec) {
 		return
 	}

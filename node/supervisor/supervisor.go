@@ -160,6 +160,7 @@ func (s *Supervisor) Stop(app string, index int) {
 
 // remove forgets a slot that has ended.
 func (s *Supervisor) remove(sl *slot) {
+	s.minder.slots.remove(sl)
 	s.mu.Lock()
 	if s.slots[sl.app][sl.index] == sl {
 		delete(s.slots[sl.app], sl.index)

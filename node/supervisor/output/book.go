@@ -97,7 +97,7 @@ type Trouble struct {
 // Troubles are the files that cannot be written, of each app the first.
 func (b *Book) Troubles() []Trouble {
 	b.mu.Lock()
-	apps := slices.SortedFunc(maps.Values(b.apps), func(x, y *app) int { return strings.Compare(x.name, y.name) })
+	apps := slices.Collect(maps.Values(b.apps))
 	b.mu.Unlock()
 	var out []Trouble
 	for _, a := range apps {
@@ -110,6 +110,7 @@ func (b *Book) Troubles() []Trouble {
 			}
 		}
 	}
+	slices.SortFunc(out, func(x, y Trouble) int { return strings.Compare(x.App, y.App) })
 	return out
 }
 
