@@ -1,6 +1,9 @@
 package http1
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // Bounds of a head.
 const (
@@ -83,18 +86,14 @@ func trim(b []byte) []byte {
 	return b
 }
 
-// tokens are the characters of names and methods (RFC 9110, 5.6.2): a bit for each, of the first and the second 64.
-const (
-	tokensLow  = 0x3ff6cfa00000000
-	tokensHigh = 0x57ffffffc7fffffe
-)
+// tokens has each character of names and methods at its own code, and blanks elsewhere (RFC 9110, 5.6.2).
+const tokens = "" +
+	"                                " +
+	" ! #$%&'  *+ -. 0123456789      " +
+	" ABCDEFGHIJKLMNOPQRSTUVWXYZ   ^_" +
+	"`abcdefghijklmnopqrstuvwxyz | ~ "
 
-func isToken(c byte) bool {
-	if c < 64 {
-		return tokensLow>>c&1 != 0
-	}
-	return c < 128 && tokensHigh>>(c-64)&1 != 0
-}
+func isToken(c byte) bool { return int(c) < len(tokens) && tokens[c] != ' ' }
 
 func token(b []byte) bool {
 	for _, c := range b {
@@ -107,6 +106,14 @@ func token(b []byte) bool {
 
 // text reports whether b holds no control character but tabs.
 func text(b []byte) bool {
+	// Eight bytes at a time, until a word has a byte below 0x20 or the byte 0x7f.
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; len(b) >= 8; b = b[8:] {
+		w := binary.LittleEndian.Uint64(b)
+		if del := w ^ ones*0x7f; ((w-ones*0x20)&^w|(del-ones)&^del)&highs != 0 {
+			break
+		}
+	}
 	for _, c := range b {
 		if c < ' ' && c != '\t' || c == 0x7f {
 			return false
@@ -232,10 +239,9 @@ func (h *Head) frame() *Refusal {
 
 // own reports whether a field is for this connection alone (RFC 9110, 7.6.1), or is written anew. What Connection names cannot take away what others rely on.
 func (h *Head) own(name []byte) bool {
-	for _, lower := range [...]string{"connection", "keep-alive", "proxy-connection", "te", "upgrade", "transfer-encoding", "content-length"} {
-		if Is(name, lower) {
-			return true
-		}
+	if Is(name, "connection") || Is(name, "keep-alive") || Is(name, "proxy-connection") || Is(name, "te") ||
+		Is(name, "upgrade") || Is(name, "transfer-encoding") || Is(name, "content-length") {
+		return true
 	}
 	for _, n := range h.named {
 		if bytes.EqualFold(n.Name, name) && !Is(name, "host") && !Is(name, "cookie") && !Is(name, "authorization") && !Is(name, "content-type") {
