@@ -42,6 +42,7 @@ type Shared struct {
 	head    decodedHead
 	block   bytes.Buffer // the header block that is being encoded
 	fields  []hpack.HeaderField
+	parsed  fieldCache
 	scratch []byte
 	grown   int // bytes by which receive windows have grown
 	held    int // bytes that wait for send windows

@@ -22,11 +22,19 @@ type knownField struct {
 // maxKnown limits the fields that a connection remembers. The library finds the others.
 const maxKnown = 16
 
+// lengthName begins a Content-Length that is never indexed: entry 28 of the static table (RFC 7541, 6.2.3). Nearly every
+// answer has one. A pseudo-field precedes it, so the library has already written any change of the table's size.
+const lengthName = "\x1f\x0d"
+
 func newEncoder(block *bytes.Buffer) encoder {
 	return encoder{library: hpack.NewEncoder(block), block: block}
 }
 
 func (e *encoder) write(f hpack.HeaderField) {
+	if f.Name == "content-length" && len(f.Value) < 0x7f {
+		e.block.Write(append(append(e.block.AvailableBuffer(), lengthName[0], lengthName[1], byte(len(f.Value))), f.Value...))
+		return
+	}
 	for i := range e.known {
 		if k := &e.known[i]; k.value == f.Value && k.name == f.Name {
 			e.block.WriteByte(k.code)

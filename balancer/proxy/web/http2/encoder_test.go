@@ -46,3 +46,14 @@ func TestEncoderWritesWhatTheLibraryWrites(t *testing.T) {
 		t.Errorf("only %d fields came from memory", remembered)
 	}
 }
+
+func TestEncoderWritesContentLength(t *testing.T) {
+	for _, value := range []string{"0", "1048576", strings.Repeat("0", 126), strings.Repeat("0", 127)} {
+		var block bytes.Buffer
+		e, want := newEncoder(&block), hpack.HeaderField{Name: "content-length", Value: value, Sensitive: true}
+		e.write(want)
+		if got, err := hpack.NewDecoder(tableSize, nil).DecodeFull(block.Bytes()); err != nil || len(got) != 1 || got[0] != want {
+			t.Errorf("%s: %v, %v", value, got, err)
+		}
+	}
+}

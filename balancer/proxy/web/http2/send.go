@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"net/textproto"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,7 +56,7 @@ func (s *Stream) Write(b []byte) error {
 			return why
 		}
 		if c.loop.scratch = data; last {
-			s.out.trailers = parseFields(nil, s.out.chunks.Trailers())
+			s.out.trailers = c.loop.parsed.appendFields(nil, s.out.chunks.Trailers())
 		}
 		s.sendBody(data, last)
 	case s.out.left > 0:
@@ -72,34 +71,11 @@ func (s *Stream) Write(b []byte) error {
 	return nil
 }
 
-// sharedText limits the text that fields share. The HPACK table keeps fields, and with them all of that text.
-const sharedText = 1 << 10
-
-// parseFields appends the fields in lines. It changes their names in lines to lower case.
-func parseFields(fields []hpack.HeaderField, lines []byte) []hpack.HeaderField {
-	for line := range bytes.Lines(lines) {
-		for i := 0; i < len(line) && line[i] != ':'; i++ {
-			if 'A' <= line[i] && line[i] <= 'Z' {
-				line[i] += 'a' - 'A'
-			}
-		}
-	}
-	for line := range strings.Lines(string(lines)) {
-		if len(lines) > sharedText {
-			line = strings.Clone(line)
-		}
-		name, value, _ := strings.Cut(line, ":")
-		fields = append(fields, hpack.HeaderField{Name: name, Value: textproto.TrimString(value), Sensitive: neverIndexed(name)})
-	}
-	return fields
-}
-
 // parseHead returns the first line of a head, and the fields that HTTP/2 allows. It notes the framing of the body.
 func (s *Stream) parseHead(head []byte) (first []byte, fields []hpack.HeaderField) {
 	l := s.conn.loop
-	l.scratch = append(l.scratch[:0], head...)
-	first, lines, _ := bytes.Cut(l.scratch, []byte("\r\n"))
-	l.fields = parseFields(l.fields[:0], lines)
+	first, lines, _ := bytes.Cut(head, []byte("\n"))
+	l.fields = l.parsed.appendFields(l.fields[:0], lines)
 	s.out.left, s.out.chunks = 0, nil
 	return first, slices.DeleteFunc(l.fields, func(f hpack.HeaderField) bool {
 		switch f.Name {
