@@ -9,7 +9,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
-	"slices"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"golang.org/x/net/http2"
+	"golang.org/x/sys/unix"
 
 	"meshnode/e2e/lab"
 )
@@ -80,10 +81,10 @@ func (s tlsSite) flood(step floodStep) error {
 	return err
 }
 
-// requestTimes sends 200 requests a second, one after the other.
+// requestTimes sends 500 requests a second, one after the other.
 func requestTimes(t *testing.T, client *http.Client, url string, count int) (all []time.Duration) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
+	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for range count {
 		<-tick.C
@@ -96,42 +97,66 @@ func requestTimes(t *testing.T, client *http.Client, url string, count int) (all
 	return all
 }
 
-// Four clients flood a site and reconnect whenever they are cut off. The test reports another client's p99.
+// whileFlooded calls f while four clients flood the site. They reconnect whenever they are cut off, and it returns how
+// often that was.
+func (s tlsSite) whileFlooded(t *testing.T, step floodStep, f func()) int64 {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	var floods sync.WaitGroup
+	var closed atomic.Int64
+	for range 4 {
+		floods.Go(func() {
+			// A real flood comes from another machine. These clients take only the CPU time that the others leave.
+			runtime.LockOSThread() // the thread ends with the goroutine
+			if err := unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_IDLE}, 0); err != nil {
+				t.Error(err)
+			}
+			for ; ctx.Err() == nil; closed.Add(1) {
+				if err := s.flood(step); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	f()
+	stop()
+	floods.Wait()
+	return closed.Load()
+}
+
+// The test reports another client's p99. Phases with and without a flood alternate, because the p99 of an idle machine
+// changes severalfold from one second to the next.
 func TestHTTP2Floods(t *testing.T) {
 	onlyHTTP2Suite(t)
 	lab.Alone(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runtime.GOMAXPROCS(runtime.NumCPU() + 4) // the measured client must not wait for a flooding goroutine
 	s := newTLSSite(t, lab.New(t, 1), "browser.js")
 	n, client := s.nodes[0], lab.OverHTTP2(s.client())
-	p99 := func(count int) time.Duration {
-		return slices.Sorted(slices.Values(requestTimes(t, client, "https://"+n.IP, count)))[count*99/100]
-	}
-	p99(600) // the workers warm up
-	memory := n.Usage().RSS
-	var closed atomic.Int64
+	ask := func() []time.Duration { return requestTimes(t, client, "https://"+n.IP, 600) }
+	ask() // the workers warm up
+	memory, closed := n.Usage().RSS, int64(0)
 	for name, step := range http2Floods() {
-		quiet := p99(600)
-		ctx, stop := context.WithCancel(t.Context())
-		var floods sync.WaitGroup
-		for range 4 {
-			floods.Go(func() {
-				for ; ctx.Err() == nil; closed.Add(1) {
-					if err := s.flood(step); err != nil {
-						t.Errorf("%s: %v", name, err)
-						return
+		t.Run(name, func(t *testing.T) {
+			var quiet, flooded []time.Duration
+			before := closed
+			for range 4 {
+				quiet = append(quiet, ask()...)
+				closed += s.whileFlooded(t, step, func() {
+					flooded = append(flooded, ask()...)
+					if grown := (n.Usage().RSS - memory) >> 20; grown > 32 {
+						t.Errorf("%d MB more memory", grown)
 					}
-				}
-			})
-		}
-		flooded, grown := p99(800), (n.Usage().RSS-memory)>>20
-		stop()
-		floods.Wait()
-		t.Logf("%s: p99 %s, %.2f times that without the flood; %d MB more memory", name, flooded, float64(flooded)/float64(quiet), grown)
-		if grown > 32 {
-			t.Errorf("%s: %d MB more memory", name, grown)
-		}
+				})
+			}
+			with, without := percentileOf(flooded, 99), percentileOf(quiet, 99)
+			t.Logf("p99 %s, %.2f times that without the flood; %d connections closed; %d MB more memory",
+				with, float64(with)/float64(without), closed-before, (n.Usage().RSS-memory)>>20)
+		})
 	}
 	out, err := n.Command("curl", "-s", "--noproxy", "*", n.URL(7947, "/metrics")).Output()
-	if want := fmt.Sprintf("http2_floods_total %d\n", closed.Load()); err != nil || !strings.Contains(string(out), want) {
+	if want := fmt.Sprintf("http2_floods_total %d\n", closed); err != nil || !strings.Contains(string(out), want) {
 		t.Errorf("no %q in the metrics: %v\n%s", want, err, regexp.MustCompile(`(?m)^\w*http2.*`).FindAll(out, -1))
 	}
 }
