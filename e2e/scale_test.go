@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"meshnode/e2e/lab"
 )
 
@@ -231,7 +233,7 @@ func TestAtScaleLogs(t *testing.T) {
 	}
 }
 
-// diskMB is what a folder takes on the disk.
+// diskMB is what a folder takes on the disk. Blocks that files share count for each of them.
 func diskMB(t *testing.T, dir string) (mb int) {
 	t.Helper()
 	out, _ := exec.CommandContext(t.Context(), "du", "-s", "-B1000000", dir).Output() // files may go while it counts
@@ -245,6 +247,29 @@ func diskMB(t *testing.T, dir string) (mb int) {
 // when they are compressed; node_modules shrink to a third.
 func TestAtScaleDeploys(t *testing.T) {
 	l, nodes := scaleCluster(t, 1)
+	deployRepeatedly(t, l, nodes[0], func() int { return diskMB(t, nodes[0].Dir) })
+}
+
+// TestAtScaleDeploysOnXFS does the same on a file system whose copies share blocks.
+func TestAtScaleDeploysOnXFS(t *testing.T) {
+	l, _ := scaleCluster(t, 1)
+	n := l.AddHost().Prepare()
+	l.MountFileSystem("xfs", n.Dir, 8<<10)
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	usedMB := func() int {
+		var s unix.Statfs_t
+		if err := unix.Statfs(n.Dir, &s); err != nil {
+			t.Fatal(err)
+		}
+		return int(s.Blocks-s.Bfree) * int(s.Bsize) / 1e6
+	}
+	empty := usedMB()
+	deployRepeatedly(t, l, n, func() int { return usedMB() - empty })
+}
+
+func deployRepeatedly(t *testing.T, l *lab.Lab, n *lab.Node, usedMB func() int) {
+	t.Helper()
 	dir, random, noise := t.TempDir(), rand.NewChaCha8([32]byte{}), make([]byte, 7500)
 	path := func(i int) string { return fmt.Sprintf("/node_modules/m%d/f%d.js", i/25, i) }
 	for i := range 50_000 {
@@ -256,12 +281,12 @@ func TestAtScaleDeploys(t *testing.T) {
 	for i := range 11 {
 		text := fmt.Sprint("version ", i)
 		putText(t, dir+path(i*4000), text)
-		before := nodes[0].CPU()
-		wall, cpu := timedVerb(t, nodes[0], "deploy", dir)
-		disk := diskMB(t, nodes[0].Dir)
+		before := n.CPU()
+		wall, cpu := timedVerb(t, n, "deploy", dir)
+		disk := usedMB()
 		t.Logf("deploy %d: %v; CPU of the verb %v, of the server %v; the data folder has %d MB",
-			i, wall, cpu, (nodes[0].CPU() - before).Round(time.Millisecond), disk)
-		if err := answersWith(t, l.Client(true), nodes[0].URL(8080, path(i*4000)), "", text); err != nil {
+			i, wall, cpu, (n.CPU() - before).Round(time.Millisecond), disk)
+		if err := answersWith(t, l.Client(true), n.URL(8080, path(i*4000)), "", text); err != nil {
 			t.Fatal(err)
 		}
 	}

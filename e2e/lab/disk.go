@@ -20,6 +20,12 @@ type Disk struct {
 // nobody uses it.
 func (l *Lab) MountDisk(dir string, megabytes int) *Disk {
 	l.t.Helper()
+	return l.MountFileSystem("ext4", dir, megabytes)
+}
+
+// MountFileSystem is MountDisk with another kind of file system, such as "xfs".
+func (l *Lab) MountFileSystem(kind, dir string, megabytes int) *Disk {
+	l.t.Helper()
 	l.share()
 	d := &Disk{lab: l, dir: dir, image: dir + ".disk"}
 	f, err := os.Create(d.image)
@@ -32,8 +38,8 @@ func (l *Lab) MountDisk(dir string, megabytes int) *Disk {
 	if err := f.Close(); err != nil {
 		l.t.Fatal(err)
 	}
-	if out, err := exec.Command("mkfs.ext4", "-q", d.image).CombinedOutput(); err != nil {
-		l.t.Skipf("no ext4 here: %v: %s", err, out)
+	if out, err := exec.CommandContext(l.t.Context(), "mkfs."+kind, "-q", d.image).CombinedOutput(); err != nil {
+		l.t.Skipf("no %s here: %v: %s", kind, err, out)
 	}
 	d.mount("-o", "loop", d.image)
 	return d
