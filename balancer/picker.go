@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -18,7 +17,7 @@ type Picker struct {
 	links  *links
 	totals *totals
 
-	mu      sync.Mutex // guards all below
+	mu      notingMutex // guards all below
 	set     Settings
 	policy  policy
 	ledger  ledger
@@ -308,6 +307,10 @@ func (p *Picker) clusterMean() float64 {
 func (p *Picker) Local(now time.Time) Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return localReport(p, now)
+}
+
+func localReport(p *Picker, now time.Time) Report {
 	p.ledger.age(now)
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(), Service: p.ledger.service.measured(now)}
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
@@ -325,6 +328,10 @@ func (p *Picker) Local(now time.Time) Report {
 func (p *Picker) Accepted() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return acceptedWork(p)
+}
+
+func acceptedWork(p *Picker) float64 {
 	work := p.ledger.allShort()
 	if p.ledger.young.n+p.ledger.held.n > 0 { // else no claim is short, and an idle app is spared the walk
 		for _, r := range p.peers.byName {

@@ -169,6 +169,8 @@ func (l Load) compact() Load {
 // partial reports whether the sender has left apps out.
 func (l Load) partial() bool { return len(l.Apps) > 0 && l.Apps[0].App == "" }
 
+func sameName(a, b AppLoad) bool { return a.App == b.App }
+
 func byName(a, b AppLoad) int { return strings.Compare(a.App, b.App) }
 
 // clamp forces a share into [0,1]; what is not a number is 0.

@@ -214,7 +214,7 @@ func (m *Mesh) Report(l Load) {
 		m.meter.refused(reasonApps, len(l.Apps)-len(kept))
 		l.Apps = kept
 	}
-	if !slices.IsSortedFunc(l.Apps, byName) {
+	if !slices.EqualFunc(l.Apps, m.report.last.Apps, sameName) && !slices.IsSortedFunc(l.Apps, byName) {
 		l.Apps = slices.SortedFunc(slices.Values(l.Apps), byName)
 	}
 	m.facts.setLoad(l)

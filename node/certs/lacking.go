@@ -85,7 +85,7 @@ func (t *Terminator) failure(c *spec.Cluster, host string) string {
 func (t *Terminator) lacking(c *spec.Cluster, known map[string]kept) []api.Certificate {
 	now, ordered := tableOf(c, known), hostsOf(c)
 	found := make(map[string]api.Certificate)
-	for _, app := range c.Apps.All() {
+	for app := range c.Apps.Shared() {
 		mode := cmp.Or(app.Web.TLS, spec.TLSAuto)
 		if !app.Web.HTTP() || mode != spec.TLSAuto && mode != spec.TLSManual {
 			continue

@@ -184,7 +184,7 @@ func hostsOf(c *spec.Cluster) map[string]uint64 {
 	found := make(map[string]uint64)
 	hooked := c.Setting(spec.SettingDNSHook) != ""
 	public := c.Setting(spec.SettingCA) == certmagic.LetsEncryptProductionCA
-	for _, app := range c.Apps.All() {
+	for app := range c.Apps.Shared() {
 		if !app.Web.HTTP() || app.Web.TLS != "" && app.Web.TLS != spec.TLSAuto {
 			continue
 		}

@@ -24,8 +24,17 @@ type Loads struct {
 
 	mu    sync.Mutex // guards all below, and is held while reports reach the pickers
 	of    *spec.Cluster
-	list  []namedPicker                    // sorted by name
-	heard map[string][]balancer.LastReport // by peer, for each picker of the list
+	list  []namedPicker         // sorted by name
+	heard map[string][]heardApp // by peer, for each picker of the list
+	own   []balancer.OwnReport  // for each picker of the list
+	// The apps of the last record, which its readers share, and room for the next. Most records repeat the last one.
+	local, next []mesh.AppLoad
+}
+
+// heardApp is what a peer has last said about an app.
+type heardApp struct {
+	name string // the record's own string: later records share it, and a string equals itself without a look at its bytes
+	last balancer.LastReport
 }
 
 type namedPicker struct {
@@ -63,7 +72,7 @@ func (s *Loads) reported() []namedPicker {
 			}
 		}
 	}
-	s.of, s.list, s.heard = c, list, make(map[string][]balancer.LastReport)
+	s.of, s.list, s.heard, s.own = c, list, make(map[string][]heardApp), make([]balancer.OwnReport, len(list))
 	return list
 }
 
@@ -75,21 +84,23 @@ func (s *Loads) forget() {
 }
 
 // Local returns the load of each app that has or awaits a worker here, sorted by name, and the highest accepted work
-// per worker of any app.
+// per worker of any app. The caller must not change the list.
 func (s *Loads) Local(now time.Time) (apps []mesh.AppLoad, accepted float64) {
 	s.mu.Lock()
-	list := s.reported()
-	s.mu.Unlock()
-	apps = make([]mesh.AppLoad, 0, len(list))
-	for _, app := range list {
-		r := app.picker.Local(now)
-		accepted = max(accepted, app.picker.Accepted())
+	defer s.mu.Unlock()
+	apps = s.next[:0]
+	for i, app := range s.reported() {
+		r, work := s.own[i].Read(app.picker, now)
+		accepted = max(accepted, work)
 		if r.Ready > 0 || s.plane.Supervisor.Coming(app.name) {
 			apps = append(apps, mesh.AppLoad{App: app.name, Ready: uint16(r.Ready), Hung: r.Hung, Coming: r.Ready == 0,
 				Outstanding: uint32(r.Outstanding), Long: uint32(r.Long), Service: r.Service})
 		}
 	}
-	return apps, accepted
+	if s.next = apps; !slices.Equal(apps, s.local) {
+		s.local = slices.Clone(apps)
+	}
+	return s.local, accepted
 }
 
 // Heard takes in the load record of a peer. The peer does not serve apps that the record does not name.
@@ -104,24 +115,28 @@ func (s *Loads) Heard(peer string, l mesh.Load, at time.Time) {
 	list := s.reported()
 	last := s.heard[peer]
 	if last == nil {
-		last = make([]balancer.LastReport, len(list))
+		last = make([]heardApp, len(list))
 		s.heard[peer] = last
 	}
 	if !s.plane.Balancer.Heard(peer, at) {
 		clear(last)
 	}
 	for i, app := range list {
-		for len(named) > 0 && named[0].App < app.name {
-			named = named[1:]
+		found := len(named) > 0 && last[i].name != "" && named[0].App == last[i].name
+		if !found {
+			for len(named) > 0 && named[0].App < app.name {
+				named = named[1:]
+			}
+			found = len(named) > 0 && named[0].App == app.name
 		}
 		var r balancer.Report
-		if len(named) > 0 && named[0].App == app.name {
+		if found {
 			a := named[0]
-			named = named[1:]
+			named, last[i].name = named[1:], a.App
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
 				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service}
 		}
-		last[i].Set(app.picker, peer, r, at)
+		last[i].last.Set(app.picker, peer, r, at)
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 
 	"meshnode/store/spec"
 )
@@ -17,12 +15,10 @@ type StateEncoder struct {
 	frame []byte
 }
 
-// encodedApp is an app and its history as members of JSON objects. A command that changes either of them changes
-// App.Modified or App.Ran.
+// encodedApp is an app and its history as members of JSON objects. A command that changes either of them replaces
+// the app in its table.
 type encodedApp struct {
-	name         string
-	modified     uint64
-	ran          spec.Ran
+	of           *spec.App
 	app, history []byte
 	version      byte
 }
@@ -57,37 +53,28 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 	return fillHeader(kindState, needs, e.frame, MaxStateBytes)
 }
 
-// update drops the apps that are out of date, and encodes the apps that are missing then.
-func (e *StateEncoder) update(c *spec.Cluster) error {
-	var changed []string
-	e.apps = slices.DeleteFunc(e.apps, func(one *encodedApp) bool {
-		now := c.Apps.Named(one.name).Standing
-		stale := now.Modified != one.modified || now.Ran != one.ran
-		if stale && now.Modified != 0 {
-			changed = append(changed, one.name)
+// update encodes the apps that have changed, and drops the ones that are gone.
+func (e *StateEncoder) update(c *spec.Cluster) (err error) {
+	known, all := e.apps, make([]*encodedApp, 0, c.Apps.Len())
+	for app := range c.Apps.Shared() {
+		for len(known) > 0 && known[0].of != app && known[0].of.Name <= app.Name {
+			known = known[1:]
 		}
-		return stale
-	})
-	if len(e.apps)+len(changed) < c.Apps.Len() { // some are new
-		changed = slices.Collect(c.Apps.Names())
-	}
-	for _, name := range changed {
-		i, found := slices.BinarySearchFunc(e.apps, name, func(one *encodedApp, name string) int { return strings.Compare(one.name, name) })
-		if found {
-			continue
-		}
-		one, err := encodeApp(c, name)
-		if err != nil {
+		var one *encodedApp
+		if len(known) > 0 && known[0].of == app {
+			one, known = known[0], known[1:]
+		} else if one, err = encodeApp(c, app); err != nil {
 			return err
 		}
-		e.apps = slices.Insert(e.apps, i, one)
+		all = append(all, one)
 	}
+	e.apps = all
 	return nil
 }
 
-func encodeApp(c *spec.Cluster, name string) (one *encodedApp, err error) {
-	app := c.Apps.Named(name)
-	one = &encodedApp{name: name, modified: app.Modified, ran: app.Ran, version: versionOfApp(app)}
+func encodeApp(c *spec.Cluster, app *spec.App) (one *encodedApp, err error) {
+	name := app.Name
+	one = &encodedApp{of: app, version: versionOfApp(*app)}
 	if one.app, err = member(name, app); err != nil {
 		return nil, err
 	}

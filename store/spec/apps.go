@@ -76,6 +76,10 @@ func (t Apps) All() iter.Seq2[string, App] {
 	}
 }
 
+// Shared yields the apps without copying them, sorted by name. The caller must not change them. An app keeps its
+// address in later tables until With replaces it.
+func (t Apps) Shared() iter.Seq[*App] { return slices.Values(t.apps) }
+
 // With returns a table in which the name stands for the app.
 func (t Apps) With(name string, app App) Apps {
 	i, exists := slices.BinarySearch(t.names, name)
