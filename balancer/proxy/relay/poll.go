@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -65,6 +66,9 @@ const heldMost = 5
 func (p *poll) wait(events []unix.EpollEvent, limit int, brisk bool) (n int) {
 	if brisk && p.file != nil {
 		p.leave()
+		// This thread may be the one that has waited in Go's poller. Unless another takes over, no goroutine hears of its
+		// socket for 10 ms (runtime.sysmon). Gosched wakes such a thread.
+		runtime.Gosched()
 	}
 	switch {
 	case limit == 0:
