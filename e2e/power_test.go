@@ -29,7 +29,7 @@ func TestPowerCut(t *testing.T) {
 	p := &powered{l, make(map[*lab.Node]*lab.Disk)}
 	for i := range 3 {
 		n := l.Host(i+1).Prepare("-join", l.Host(1).IP+":7946")
-		p.disks[n] = l.MountDisk(n.Dir, 48)
+		p.disks[n] = l.MountDisk("ext4", n.Dir, 48)
 		n.Restart()
 		nodes = append(nodes, n)
 	}

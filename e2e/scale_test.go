@@ -122,6 +122,11 @@ func TestAtScaleChanges(t *testing.T) {
 		t.Logf("%d sites: %d processes and %d MiB on a server", size, len(n.Processes()), n.Usage().RSS>>20)
 	}
 	var plans, planCPU, reloads, idle [2][]time.Duration
+	for range 10 { // a warm-up: the servers keep looking at new apps until their next resync, for up to 10 s
+		for _, nodes := range clusters {
+			timedVerb(t, nodes[0], "reload", longName(0))
+		}
+	}
 	for range 21 {
 		for k, nodes := range clusters {
 			before, other := cpuOfAll(nodes), cpuOfAll(clusters[1-k])
@@ -254,7 +259,7 @@ func TestAtScaleDeploys(t *testing.T) {
 func TestAtScaleDeploysOnXFS(t *testing.T) {
 	l, _ := scaleCluster(t, 1)
 	n := l.AddHost().Prepare()
-	l.MountFileSystem("xfs", n.Dir, 8<<10)
+	l.MountDisk("xfs", n.Dir, 8<<10)
 	n.Restart()
 	n.Voters(30*time.Second, 1, 1)
 	usedMB := func() int {

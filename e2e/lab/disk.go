@@ -17,14 +17,8 @@ type Disk struct {
 }
 
 // MountDisk puts a disk of some size under a folder, which is made. The test is skipped where that is not allowed. It is removed with the test, once
-// nobody uses it.
-func (l *Lab) MountDisk(dir string, megabytes int) *Disk {
-	l.t.Helper()
-	return l.MountFileSystem("ext4", dir, megabytes)
-}
-
-// MountFileSystem is MountDisk with another kind of file system, such as "xfs".
-func (l *Lab) MountFileSystem(kind, dir string, megabytes int) *Disk {
+// nobody uses it. kind is "ext4" or "xfs".
+func (l *Lab) MountDisk(kind, dir string, megabytes int) *Disk {
 	l.t.Helper()
 	l.share()
 	d := &Disk{lab: l, dir: dir, image: dir + ".disk"}
