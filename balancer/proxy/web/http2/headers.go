@@ -197,7 +197,7 @@ func (c *Conn) onRequest(id uint32, last bool) {
 		return
 	}
 	c.served = id
-	if c.out.initialWindow < smallWindow {
+	if s.out.starved = c.out.initialWindow < smallWindow; s.out.starved {
 		c.charge(costNoWindow)
 	}
 	switch {

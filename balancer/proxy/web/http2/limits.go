@@ -15,8 +15,8 @@ const (
 	creditPerSecond = 100
 	creditWrite     = 4 // a gRPC client may follow each message with a PING and window updates
 	costFrame       = 1
-	costReset       = 2 // a browser that leaves a page may reset all its streams at once
-	costNoWindow    = 20
+	costReset       = 2   // a browser that leaves a page may reset all its streams at once
+	costNoWindow    = 100 // a worker produces an answer that cannot be sent; repaid when the window opens
 	costTooLarge    = 500 // the whole block had to be decoded
 	smallWindow     = 1 << 10
 )

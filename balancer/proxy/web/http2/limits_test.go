@@ -40,6 +40,27 @@ func TestFloodsEndTheConnection(t *testing.T) {
 	}
 }
 
+// Each such request makes a worker produce an answer that cannot be sent.
+func TestFewRequestsWithoutAWindowAreServed(t *testing.T) {
+	p := newClient(t).set(settingInitialWindow, 0)
+	for i := range uint32(10) {
+		p.whole(1+2*i, get).deliver()
+	}
+	if p.loop.Stats.Floods.Load() != 1 {
+		t.Errorf("after ten requests: %v", p.conn.Err())
+	}
+}
+
+func TestOpeningEachWindowIsNoFlood(t *testing.T) {
+	p := newClient(t).set(settingInitialWindow, 0)
+	for i := range uint32(200) {
+		p.whole(1+2*i, get).raw(frameWindowUpdate, 0, 1+2*i, number(defaultWindow))
+	}
+	if err := p.deliver().conn.Err(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAnswersThatAreNeverTakenEndTheConnection(t *testing.T) {
 	p := newClient(t)
 	for i := range uint32(MaxStreams) {
