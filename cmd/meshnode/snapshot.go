@@ -170,8 +170,7 @@ func (s *snapshotFlags) inspect(c *console, path string) error {
 	}
 	out := inspected{File: path, Written: info.ModTime().UTC().Truncate(time.Second), Cluster: state.ID, Index: state.Index, Settings: state.Settings,
 		Lost: state.Lost, Apps: []inspectedApp{}}
-	for name := range state.Apps.Names() {
-		app := state.Apps.Named(name)
+	for name, app := range state.Apps.All() {
 		a := inspectedApp{App: name, Release: app.Release, Workers: app.Workers, Listen: slices.Concat([]string{}, app.Listen, app.Learned), Stopped: app.Stopped, Former: len(state.History[name])}
 		if app.Since != 0 {
 			a.Since = time.Unix(app.Since, 0).UTC()

@@ -17,8 +17,7 @@ import (
 // placeWarnings say which of them have workers without a server, and why.
 func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 	var out []api.Warning
-	for name := range state.Apps.Names() {
-		app := state.Apps.Named(name)
+	for name, app := range state.Apps.All() {
 		if app.Stopped || app.Placement.Total == 0 {
 			continue
 		}

@@ -32,8 +32,8 @@ type needs struct {
 func (d *Doctor) needs() needs {
 	node, state := d.o.Joiner.Cluster.Node, d.o.Joiner.Cluster.State()
 	out := needs{programs: make(map[string]string)}
-	for name := range state.Apps.Names() {
-		app, _ := state.For(state.Apps.Named(name), node)
+	for name, configured := range state.Apps.All() {
+		app, _ := state.For(configured, node)
 		if app.Stopped || d.o.Given(app) == 0 {
 			continue
 		}

@@ -62,8 +62,9 @@ func (p *placer) round(ctx context.Context) bool {
 	busy := make(map[string]int)
 	var apps []spec.App
 	for _, name := range p.counted.In(c, isCounted) {
-		apps = append(apps, c.Apps.Named(name))
-		for node, k := range c.Apps.Named(name).Placed {
+		app := c.Apps.Named(name)
+		apps = append(apps, app)
+		for node, k := range app.Placed {
 			busy[node] += k
 		}
 	}

@@ -32,8 +32,7 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 	}
 	if resync || deleted {
 		w.plane.Tidy(func(app string) bool {
-			wanted := c.Apps.Has(app)
-			return wanted || slices.ContainsFunc(have, func(h reconcile.Have) bool { return h.App == app })
+			return c.Apps.Has(app) || slices.ContainsFunc(have, func(h reconcile.Have) bool { return h.App == app })
 		})
 	}
 	return want, have, true
