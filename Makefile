@@ -39,7 +39,7 @@ bench-restarts: ## memory after 10,000 restarts of workers and 1,000 reloads (RE
 bench-logs: e2e/bench/node_modules/.package-lock.json ## 1,000,000 lines from each of two workers (LINES), into the same file
 	$(GO) build -o bin/bench ./e2e/bench && exec bin/bench -rounds $(or $(LOG_ROUNDS),3) -count $(or $(LINES),1000000) logs
 
-bench-scale: ## 1,000 apps, 2 GB of logs, deploys of 1 GB; 15 minutes, as root, with 8 GB of disk; ONLY=Logs prints one part
+bench-scale: ## 1,000 apps, 2 GB of logs, deploys of 1 GB; 20 minutes, as root, with 8 GB of disk and xfsprogs; ONLY=Logs prints one part
 	NODE_EXTRA_CA_CERTS= MESHNODE_E2E_SCALE=1 $(PLAIN) test -trimpath -vet=off -count=1 -timeout=60m -v -run '^TestAtScale$(ONLY)' ./e2e
 
 # Two builds of everything: one with the race detector for the tests, and one with these flags for vet, fuzzing, the binaries that ./e2e watches, and what the
@@ -96,7 +96,7 @@ cluster50: ## fifty servers on this machine, and twenty: bandwidth, processor ti
 test-frameworks: ## projects of Next.js, Nuxt, Remix and SvelteKit from one server to four, changed, broken, rolled back; 10 minutes, as root, with npm's registry
 	MESHNODE_E2E_FRAMEWORKS=1 $(GO) test -count=1 -timeout=$(TIMEOUT) -v -run '^TestFrameworks$$' ./e2e
 
-test-http2: ## HTTP/2 with seven clients, floods and a slow link, and gRPC's own cases; 3 minutes, as root (apt-get install curl nghttp2-client python3-httpx python3-h2 chromium)
+test-http2: ## HTTP/2 with seven clients, floods and a slow link, and gRPC's own cases; 4 minutes, as root (apt-get install curl nghttp2-client python3-httpx python3-h2 chromium)
 	MESHNODE_E2E_HTTP2=1 $(PLAIN) test -trimpath -vet=off -count=1 -timeout=$(TIMEOUT) -v -run '$(or $(ONLY),^Test(HTTP2|GRPC))' ./e2e
 
 test-deploy: ## apps with packages of npm on servers with an empty disk, one and twenty at once; 10 minutes, as root, with npm's registry
