@@ -17,7 +17,7 @@ type Disk struct {
 }
 
 // MountDisk puts a disk of some size under a folder, which is made. The test is skipped where that is not allowed. It is removed with the test, once
-// nobody uses it. kind is "ext4" or "xfs".
+// no process uses it. kind is "ext4" or "xfs".
 func (l *Lab) MountDisk(kind, dir string, megabytes int) *Disk {
 	l.t.Helper()
 	l.share()

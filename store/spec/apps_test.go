@@ -32,7 +32,10 @@ func TestAppsNeverChange(t *testing.T) {
 // Snapshots, the hash of the configuration and the API all depend on this form.
 func TestAppsAreAnObjectInJSON(t *testing.T) {
 	for _, byName := range []map[string]App{{}, {"<b>": {Name: "<b>"}, "ä": {Name: "ä", Env: map[string]string{"A": "&\u2028"}}}} {
-		want, _ := json.Marshal(byName)
+		want, err := json.Marshal(byName)
+		if err != nil {
+			t.Fatal(err)
+		}
 		got, err := json.Marshal(NewApps(byName))
 		if err != nil || string(got) != string(want) {
 			t.Errorf("got %s, %v; want %s", got, err, want)
