@@ -126,10 +126,13 @@ func hears(c net.Conn, want string) error {
 func talkative(t *testing.T) (l *line, stop func() (requests int64)) {
 	w := startNode(t, `
 		require('http').createServer((q, s) => s.end('hello')).listen(3000);
-		let n = 0, timer;
+		let n = 0, talking = true;
+		// Each message waits until the socket has taken the one before. Otherwise a reader that is slower than the timer
+		// leaves a backlog that only grows, and every answer to an offer waits behind it.
+		const talk = () => talking && process.send({ n: ++n, text: 'x'.repeat(3000) }, () => setTimeout(talk, 1));
 		process.on('message', (m) => {
-			if (m === 'talk') timer = setInterval(() => { n++; process.send({ n, text: 'x'.repeat(3000) }); }, 1);
-			else { clearInterval(timer); process.send({ Total: n }); }
+			if (m === 'talk') talk();
+			else { talking = false; process.send({ Total: n }); }
 		});`)
 	await(t, "listening", w.rec.listening)
 	l = &line{t: t, ch: w.ch, over: make(chan struct{})}
