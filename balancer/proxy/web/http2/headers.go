@@ -197,9 +197,6 @@ func (c *Conn) onRequest(id uint32, last bool) {
 		return
 	}
 	c.served = id
-	if s.out.starved = c.out.initialWindow < smallWindow; s.out.starved {
-		c.charge(costNoWindow)
-	}
 	switch {
 	case h.size > http1.MaxHead:
 		c.charge(costTooLarge)

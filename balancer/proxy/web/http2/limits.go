@@ -16,10 +16,13 @@ const (
 	creditWrite     = 4 // a gRPC client may follow each message with a PING and window updates
 	costFrame       = 1
 	costReset       = 2   // a browser that leaves a page may reset all its streams at once
-	costNoWindow    = 100 // a worker produces an answer that cannot be sent; repaid when the window opens
 	costTooLarge    = 500 // the whole block had to be decoded
 	smallWindow     = 1 << 10
 )
+
+// maxStarved limits the requests of one connection that are with workers although their window is below smallWindow.
+// Their answers may have nowhere to go. Further ones wait for their turn.
+const maxStarved = 8
 
 // A client that has waited for an answer may cancel its request: a map does so while the user drags it.
 const (
@@ -53,6 +56,7 @@ const (
 type budget struct {
 	debt        int
 	cancels     int
+	starved     int   // streams that count against maxStarved
 	updatesOwed int64 // bytes of window updates that our DATA frames justify
 	grown, held int   // its share of the loop's figures
 	unsent      int   // bytes in the kernel at the last tick
@@ -98,6 +102,19 @@ func (b *budget) updateCost(n int64) int {
 
 // expansionCost charges a header block that expands more than Huffman coding and one use of both tables explain.
 func expansionCost(encoded, decoded int) int { return max(decoded-2*encoded-3*tableSize, 0) >> 10 }
+
+// setStarved notes whether the stream counts against maxStarved.
+func (s *Stream) setStarved(starved bool) {
+	if s.out.starved == starved {
+		return
+	}
+	if s.out.starved = starved; starved {
+		s.conn.budget.starved++
+		return
+	}
+	s.conn.budget.starved--
+	s.conn.schedule() // a request may wait for this turn
+}
 
 func (c *Conn) hold(n int) {
 	c.budget.held += n
@@ -158,6 +175,9 @@ func (c *Conn) checkProgress(now time.Duration, stalled int) {
 
 // checkTime applies a stream's time limits, and reports whether its answer waits for a window.
 func (s *Stream) checkTime(now time.Duration) (stalled bool) {
+	if s.out.held == nil || s.out.window >= smallWindow {
+		s.setStarved(false)
+	}
 	switch waited := now - s.out.moved; {
 	case s.state == streamMeasuring:
 		s.measureBody()

@@ -40,24 +40,48 @@ func TestFloodsEndTheConnection(t *testing.T) {
 	}
 }
 
-// Each such request makes a worker produce an answer that cannot be sent.
-func TestFewRequestsWithoutAWindowAreServed(t *testing.T) {
+// withoutWindows is a client that has sent 100 requests without a window, and whose first answers wait.
+func withoutWindows(t *testing.T) *peer {
+	t.Helper()
 	p := newClient(t).set(settingInitialWindow, 0)
-	for i := range uint32(10) {
-		p.whole(1+2*i, get).deliver()
+	for i := range uint32(100) {
+		p.whole(1+2*i, get)
+		if p.deliver(); len(p.handlers) > int(i) {
+			p.write("HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nok")
+		}
 	}
-	if p.loop.Stats.Floods.Load() != 1 {
-		t.Errorf("after ten requests: %v", p.conn.Err())
+	if len(p.wait(time.Second).handlers) != maxStarved || p.conn.Err() != nil {
+		t.Fatalf("%d requests reached a worker; the connection's error is %v", len(p.handlers), p.conn.Err())
+	}
+	return p
+}
+
+func TestRequestsWithoutAWindowTakeTurns(t *testing.T) {
+	for name, c := range map[string]struct {
+		do   func(*peer)
+		more int
+	}{
+		"an answer is taken":          {func(p *peer) { p.raw(frameWindowUpdate, 0, 1, number(2)) }, 1},
+		"an answer is cancelled":      {func(p *peer) { p.raw(frameReset, 0, 1, number(codeCancel)) }, 1},
+		"a waiting request's window":  {func(p *peer) { p.raw(frameWindowUpdate, 0, 199, number(defaultWindow)) }, 1},
+		"all windows, by one setting": {func(p *peer) { p.set(settingInitialWindow, defaultWindow) }, 100 - maxStarved},
+	} {
+		p := withoutWindows(t)
+		c.do(p)
+		if more := len(p.deliver().handlers) - maxStarved; more != c.more || p.conn.Err() != nil {
+			t.Errorf("%s: %d more requests reached a worker, want %d; the connection's error is %v", name, more, c.more, p.conn.Err())
+		}
 	}
 }
 
-func TestOpeningEachWindowIsNoFlood(t *testing.T) {
-	p := newClient(t).set(settingInitialWindow, 0)
-	for i := range uint32(200) {
-		p.whole(1+2*i, get).raw(frameWindowUpdate, 0, 1+2*i, number(defaultWindow))
+// Long polls and event streams hold no bytes, and must not keep the client's other requests waiting.
+func TestQuietAnswersGiveUpTheirTurn(t *testing.T) {
+	p := newClient(t).set(settingInitialWindow, 500)
+	for i := range uint32(maxStarved + 1) {
+		p.whole(1+2*i, get)
 	}
-	if err := p.deliver().conn.Err(); err != nil {
-		t.Error(err)
+	if before, after := len(p.deliver().handlers), len(p.wait(time.Second).handlers); before != maxStarved || after != maxStarved+1 {
+		t.Errorf("%d requests reached a worker at once, and %d after a second", before, after)
 	}
 }
 

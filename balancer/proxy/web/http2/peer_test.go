@@ -76,8 +76,8 @@ func newPeer(t testing.TB) *peer {
 				t.Errorf("stream %d: Gone was called %d times", h.stream.id, h.gone)
 			}
 		}
-		if p.loop.grown != 0 || p.loop.held != 0 {
-			t.Errorf("after the end, windows have %d bytes and %d bytes are held", p.loop.grown, p.loop.held)
+		if p.loop.grown != 0 || p.loop.held != 0 || p.conn.budget.starved != 0 {
+			t.Errorf("after the end, windows have %d bytes, %d bytes are held and %d streams starve", p.loop.grown, p.loop.held, p.conn.budget.starved)
 		}
 	})
 	return p

@@ -259,9 +259,6 @@ func (c *Conn) onWindowUpdate(f frame) {
 	default:
 		if s.out.window += n; s.out.window > maxInt31 {
 			s.reject(codeFlowControl)
-		} else if s.out.starved && s.out.window >= smallWindow {
-			s.out.starved = false
-			c.charge(-costNoWindow)
 		}
 	}
 }

@@ -20,7 +20,7 @@ var errPartialHead = errors.New("a head must be written in one piece")
 type outbound struct {
 	phase    phase
 	endless  bool          // a WebSocket or a gRPC answer, whose client may stop reading for any time
-	starved  bool          // the stream began without a useful window, and has not got one since
+	starved  bool          // the stream counts against maxStarved
 	left     int64         // bytes of a body with a length; -1 = it has none
 	chunks   *http1.Chunks // nil unless Write gets the body in chunks
 	held     *bytes.Buffer // waits for a window

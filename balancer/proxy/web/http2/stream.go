@@ -125,7 +125,9 @@ func (s *Stream) notify() {
 }
 
 // deferred reports whether a new request has to wait. A client that does not read must not cause more answers.
-func (s *Stream) deferred() bool { return s.state == streamNew && s.conn.wire.Full() }
+func (s *Stream) deferred() bool {
+	return s.state == streamNew && (s.conn.wire.Full() || s.out.window < smallWindow && s.conn.budget.starved >= maxStarved)
+}
 
 func (s *Stream) dispatch() {
 	s.inReady = false
@@ -134,6 +136,7 @@ func (s *Stream) dispatch() {
 		return
 	}
 	if s.state == streamNew && s.conn.state != connClosed {
+		s.setStarved(s.out.window < smallWindow)
 		if s.state, s.handler = streamAttached, s.conn.accept(s); s.handler == nil {
 			s.refuse()
 		}
@@ -275,6 +278,7 @@ func (s *Stream) removeIfEnded() {
 func (s *Stream) remove() {
 	c := s.conn
 	delete(c.streams, s.id)
+	s.setStarved(false)
 	if s.out.held != nil {
 		c.hold(-s.out.held.Len())
 		c.loop.release(&s.out.held)
