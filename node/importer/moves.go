@@ -3,6 +3,7 @@ package importer
 import (
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"meshnode/store/spec"
@@ -25,8 +26,41 @@ func (t *town) move() {
 		}
 	}
 	for i := range t.built {
+		t.dropWideMoves(&t.built[i])
 		t.built[i].gatherMoves()
+		t.dropInvalidMoves(&t.built[i])
 	}
+}
+
+// dropWideMoves leaves out a redirect of a wildcard name that would also catch a more exact name of the app.
+func (t *town) dropWideMoves(a *app) {
+	all := slices.Clone(a.moves)
+	a.moves = slices.DeleteFunc(a.moves, func(m move) bool {
+		domain, wild := strings.CutPrefix(m.host, "*")
+		caught := slices.IndexFunc(a.hosts, func(host string) bool {
+			return wild && host != m.host && strings.HasSuffix(host, domain) &&
+				!slices.ContainsFunc(all, func(own move) bool { return own.host == host && own.from == m.from })
+		})
+		if caught >= 0 {
+			t.notes.add(m.at, "a redirect of %s would catch %s too; name each host in redirects of the app", m.host, a.hosts[caught])
+		}
+		return caught >= 0
+	})
+}
+
+// dropInvalidMoves leaves out a redirect that is valid by itself, but not among the hosts of its app: it leads to itself.
+func (t *town) dropInvalidMoves(a *app) {
+	if len(a.hosts) == 0 {
+		return
+	}
+	a.moves = slices.DeleteFunc(a.moves, func(m move) bool {
+		code, _ := strconv.Atoi(m.code) // goodMove has checked it
+		valid := goodWeb(spec.Web{Hosts: a.hosts, Redirects: []spec.Redirect{{From: m.host + m.from, To: m.to, Code: code}}})
+		if !valid {
+			t.notes.add(m.at, whyAnswer, shown(m.host+m.from))
+		}
+		return !valid
+	})
 }
 
 // moveAt adds a redirect to the app that has its path at a host.

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -251,6 +253,31 @@ func TestSettingsOfTheCluster(t *testing.T) {
 		said := fmt.Sprint(r.Notes)
 		if err != nil || !strings.Contains(said, want) || want == "" && strings.Contains(said, "keepalive") || strings.Contains(said, "s3cret") {
 			t.Errorf("%s: %v %s", name, err, said)
+		}
+	}
+}
+
+// NGINX gives a request to the most exact name. A redirect for *.example.com in an app file covers www.example.com too.
+func TestRedirectsThatWouldCatchTooMuch(t *testing.T) {
+	const site = "server { server_name www.example.com; location / { proxy_pass http://127.0.0.1:3000; } }\n"
+	for name, c := range map[string]struct {
+		redirect string
+		kept     bool
+	}{
+		"to the site":     {"server { server_name *.example.com; return 301 https://www.example.com$request_uri; }", false},
+		"to another site": {"server { server_name *.example.com; return 301 https://example.net$request_uri; }", false},
+		"to itself":       {"server { server_name .com; return 301 http://.com$request_uri; }", false},
+		"another domain":  {"server { server_name *.example.org; return 301 https://www.example.com$request_uri; }", true},
+	} {
+		dir := written(t, map[string]string{"a.conf": site + c.redirect})
+		r, err := Read(Source{Path: filepath.Join(dir, "a.conf")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		filled(t, home(t), r)
+		told := slices.ContainsFunc(todo(r), func(n Note) bool { return n.Line == 2 && strings.Contains(n.Why, "*.") })
+		if kept := regexp.MustCompile(`\*\.[a-z.]+/\*`).MatchString(r.File); kept != c.kept || told == c.kept {
+			t.Errorf("%s: %v\n%s", name, r.Notes, r.File)
 		}
 	}
 }
