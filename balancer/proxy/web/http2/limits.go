@@ -103,16 +103,16 @@ func (b *budget) updateCost(n int64) int {
 // expansionCost charges a header block that expands more than Huffman coding and one use of both tables explain.
 func expansionCost(encoded, decoded int) int { return max(decoded-2*encoded-3*tableSize, 0) >> 10 }
 
-// setStarved notes whether the stream counts against maxStarved.
-func (s *Stream) setStarved(starved bool) {
+// setStarved notes whether a stream counts against maxStarved.
+func (b *budget) setStarved(s *Stream, starved bool) {
 	if s.out.starved == starved {
 		return
 	}
 	if s.out.starved = starved; starved {
-		s.conn.budget.starved++
+		b.starved++
 		return
 	}
-	s.conn.budget.starved--
+	b.starved--
 	s.conn.schedule() // a request may wait for this turn
 }
 
@@ -176,7 +176,7 @@ func (c *Conn) checkProgress(now time.Duration, stalled int) {
 // checkTime applies a stream's time limits, and reports whether its answer waits for a window.
 func (s *Stream) checkTime(now time.Duration) (stalled bool) {
 	if s.out.held == nil || s.out.window >= smallWindow {
-		s.setStarved(false)
+		s.conn.budget.setStarved(s, false)
 	}
 	switch waited := now - s.out.moved; {
 	case s.state == streamMeasuring:

@@ -136,7 +136,7 @@ func (s *Stream) dispatch() {
 		return
 	}
 	if s.state == streamNew && s.conn.state != connClosed {
-		s.setStarved(s.out.window < smallWindow)
+		s.conn.budget.setStarved(s, s.out.window < smallWindow)
 		if s.state, s.handler = streamAttached, s.conn.accept(s); s.handler == nil {
 			s.refuse()
 		}
@@ -278,7 +278,7 @@ func (s *Stream) removeIfEnded() {
 func (s *Stream) remove() {
 	c := s.conn
 	delete(c.streams, s.id)
-	s.setStarved(false)
+	c.budget.setStarved(s, false)
 	if s.out.held != nil {
 		c.hold(-s.out.held.Len())
 		c.loop.release(&s.out.held)
