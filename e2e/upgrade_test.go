@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/lab/wire"
 )
 
 // another returns a copy of the binary, under a name of its own.
@@ -183,6 +184,18 @@ func TestUpgradeLosesNothing(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+// A script goes on to the next server when the verb returns. The slow link makes the way back into the cluster long.
+func TestUpgradeReturnsWhenTheServerHasRejoined(t *testing.T) {
+	lab.Beside(t)
+	l := lab.NewWired(t, 2)
+	nodes := l.Cluster()
+	l.Cables(nodes[0].Host, nodes[1].Host, wire.Rule{Delay: 50 * time.Millisecond})
+	nodes[1].Must("upgrade", another(t, "meshnode-next"))
+	if out := nodes[1].Must("members").Out; strings.Count(out, "alive") != 2 {
+		t.Errorf("right after the upgrade:\n%s", out)
 	}
 }
 

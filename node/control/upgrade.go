@@ -26,11 +26,13 @@ func (c *Control) upgrade(ctx context.Context, _ api.Request, in api.UpgradeRequ
 	return api.Upgrade{Path: path, Version: version, Running: true}, nil
 }
 
-// upgraded tells how the last upgrade went.
+// upgraded tells how the last upgrade went. It lasts until the node is back in its cluster, because a script then goes
+// on to the next server.
 func (c *Control) upgraded(context.Context, api.Request, api.None) (api.Upgrade, error) {
 	o, err := c.o.Keeper.Outcome()
 	if err != nil {
 		return api.Upgrade{}, err
 	}
-	return api.Upgrade{Path: o.Path, Version: c.cluster.Version, Running: o.Running, Error: o.Error}, nil
+	running := o.Running || o.Path != "" && !c.o.Joiner.Rejoined()
+	return api.Upgrade{Path: o.Path, Version: c.cluster.Version, Running: running, Error: o.Error}, nil
 }

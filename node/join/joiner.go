@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -52,7 +53,8 @@ type Joiner struct {
 	dir     *Folder
 	// Door lets other servers in.
 	Door     *Door
-	rotating sync.Mutex // held while this node replaces the cluster key
+	rotating sync.Mutex  // held while this node replaces the cluster key
+	tried    atomic.Bool // Run has greeted each of its first targets
 }
 
 // YieldError ends a node that gives up its own empty cluster for another.

@@ -92,6 +92,7 @@ func (j *Joiner) Run(ctx context.Context) {
 				j.log.Warn("waiting for a join address", "addr", addr, "reason", Explain(err))
 			}
 		}
+		j.tried.Store(true)
 		pause := seekEvery
 		if fresh || !settled || j.Cluster.Alive() <= 1 {
 			pause = joinEvery
@@ -105,6 +106,9 @@ func (j *Joiner) Run(ctx context.Context) {
 		}
 	}
 }
+
+// Rejoined reports whether this node has found another server of its cluster since it started, or has tried in vain.
+func (j *Joiner) Rejoined() bool { return j.tried.Load() || j.Cluster.Alive() > 1 }
 
 // greetings is how many addresses are greeted in one round at the most (count).
 const greetings = 8
