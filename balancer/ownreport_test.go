@@ -40,7 +40,16 @@ func TestOwnReportSaysWhatThePickerWouldSay(t *testing.T) {
 			}
 		}
 	}
-	spared.p.mu.Mutex.Lock() // a Read that visits the idle picker now blocks, and the test times out
+	spared.p.mu.Mutex.Lock() // a Read that visits the idle picker now blocks
 	defer spared.p.mu.Unlock()
-	own.Read(spared.p, spared.n)
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		own.Read(spared.p, spared.n)
+	}()
+	select {
+	case <-read:
+	case <-time.After(30 * time.Second):
+		t.Error("Read waits for the lock of an idle picker")
+	}
 }
