@@ -219,7 +219,8 @@ func TestRosterSizeIsBounded(t *testing.T) {
 }
 
 func TestMetricsArrive(t *testing.T) {
-	sink := metrics.NewInmemSink(time.Minute, time.Hour)
+	const century = 100 * 365 * 24 * time.Hour // the sink starts a new interval at each multiple of it on the wall clock
+	sink := metrics.NewInmemSink(century, century)
 	cfg := metrics.DefaultConfig("")
 	cfg.EnableHostname, cfg.EnableRuntimeMetrics, cfg.EnableServiceLabel = false, false, false
 	met, err := metrics.New(cfg, sink)

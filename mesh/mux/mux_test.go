@@ -325,7 +325,8 @@ func TestAdmissionBounds(t *testing.T) {
 }
 
 func TestStreamsNobodyWantsAreCounted(t *testing.T) {
-	sink := metrics.NewInmemSink(time.Minute, time.Hour)
+	const century = 100 * 365 * 24 * time.Hour // the sink starts a new interval at each multiple of it on the wall clock
+	sink := metrics.NewInmemSink(century, century)
 	cfg := metrics.DefaultConfig("")
 	cfg.EnableHostname, cfg.EnableRuntimeMetrics = false, false
 	met, err := metrics.New(cfg, sink)

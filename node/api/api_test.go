@@ -406,7 +406,8 @@ type oneByOne struct {
 func (l *oneByOne) Accept() (net.Conn, error) { return <-l.conns, nil }
 
 func TestMetrics(t *testing.T) {
-	sink := metrics.NewInmemSink(time.Hour, time.Hour)
+	const century = 100 * 365 * 24 * time.Hour // the sink starts a new interval at each multiple of it on the wall clock
+	sink := metrics.NewInmemSink(century, century)
 	config := metrics.DefaultConfig("meshnode")
 	config.EnableHostname, config.EnableRuntimeMetrics = false, false
 	m, err := metrics.New(config, sink)

@@ -154,7 +154,8 @@ func newBench(t *testing.T) *bench {
 		id: fmt.Sprintf("t%d-%s", os.Getpid(), strings.ToLower(t.Name()))}
 	c := metrics.DefaultConfig("")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false
-	b.met = metrics.NewInmemSink(time.Hour, time.Hour)
+	const century = 100 * 365 * 24 * time.Hour // the sink starts a new interval at each multiple of it on the wall clock
+	b.met = metrics.NewInmemSink(century, century)
 	m, err := metrics.New(c, b.met)
 	if err != nil {
 		t.Fatal(err)
