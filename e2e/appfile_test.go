@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -126,12 +127,14 @@ func TestNamesAsPeopleWriteThem(t *testing.T) {
 	if err := json.Unmarshal([]byte(n.Must("list", "-json").Out), &workers); err != nil || len(workers) != len(names) {
 		t.Fatalf("%v %+v", err, workers)
 	}
+	uptime := regexp.MustCompile(`(?m) +(\d+[ms])+$`) // it changes each second, and on a busy machine a command takes as long
 	for _, w := range workers {
 		id := strconv.FormatUint(w.ID, 10)
 		for _, verb := range []string{"describe", "env", "pid", "explain", "releases", "logs", "reset", "flush"} {
-			lab.Eventually(t, 20*time.Second, func() error { // describe tells how long a worker has been there, in seconds
-				if byName, byID := n.Must(verb, w.App), n.Must(verb, id); byName.Out != byID.Out {
-					return fmt.Errorf("%s %s: %q, by its id %q", verb, w.App, byName.Out, byID.Out)
+			lab.Eventually(t, 20*time.Second, func() error { // a worker's load may change between the two commands
+				byName, byID := n.Must(verb, w.App).Out, n.Must(verb, id).Out
+				if uptime.ReplaceAllString(byName, "") != uptime.ReplaceAllString(byID, "") {
+					return fmt.Errorf("%s %s: %q, by its id %q", verb, w.App, byName, byID)
 				}
 				return nil
 			})

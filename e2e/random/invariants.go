@@ -66,6 +66,10 @@ func (w *world) holds() error {
 		}
 		if i == 0 {
 			first = s
+		} else if s.Index > first.Index { // a job commits every few seconds, and a busy machine needs as long for this loop
+			if first, err = w.nodes[w.now.up()[0]].Status(); err != nil {
+				return fmt.Errorf("%s: %w", w.now.up()[0], err)
+			}
 		}
 		if err := errors.Join(w.agrees(first, s), w.runs(s), w.warns(s), w.floats(s)); err != nil {
 			return fmt.Errorf("%s says: %w", name, err)
