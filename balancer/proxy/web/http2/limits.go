@@ -22,7 +22,7 @@ const (
 
 // maxStarved limits the requests of one connection that are with workers although their window is below smallWindow.
 // Their answers may have nowhere to go. Further ones wait for their turn.
-const maxStarved = 8
+const maxStarved = 2
 
 // A client that has waited for an answer may cancel its request: a map does so while the user drags it.
 const (
