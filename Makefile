@@ -5,7 +5,7 @@ TIMEOUT  ?= 30m
 FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
-.PHONY: build install uninstall packages test-packages test test-programs test-import test-address test-cloud test-http2 test-random test-frameworks test-faults test-deploy cluster50 check format lint demo sim bench bench-proxies bench-restarts bench-logs bench-scale fuzz fuzz-short clean
+.PHONY: build install uninstall packages test-packages test test-long test-programs test-import test-address test-cloud test-http2 test-random test-frameworks test-faults test-deploy cluster50 check format lint demo sim bench bench-proxies bench-restarts bench-logs bench-scale fuzz fuzz-short clean
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
 build: ## one static binary, bin/meshnode
@@ -49,14 +49,21 @@ bench-scale: ## 1,000 apps, 2 GB of logs, deploys of 1 GB; 20 minutes, as root, 
 PLAIN := CGO_ENABLED=0 $(GO)
 ALONE := ./balancer/sim ./e2e/arch
 
-test: format ## formatting, vet, all tests; the end-to-end tests say what they measured. It installs what they need, where it may
+# Each of these takes minutes of both cores. Without them make test stays below 15 minutes; WHOLE=yes includes them.
+LONG := ^Test(UpgradeOfReleases|FormerScripts|ManualCommands|FeaturesTogether|ProgramsSeeWhatTheySeeUnderPM2|PackagesRunUnmodified)$$
+
+test: format ## formatting, vet, all tests but the long ones; the end-to-end tests say what they measured. It installs what they need, where it may
 	@status=0; left="$$(.ci/setup)" || status=$(if $(WHOLE),1,0); \
 	race="-race"; cgo=1; case "$$left" in *"race detector"*) race=""; cgo=0;; esac; export NODE_EXTRA_CA_CERTS=; set -x; \
 	CGO_ENABLED=$$cgo $(GO) test $$race -trimpath -p 4 -vet=off -shuffle=on -timeout=$(TIMEOUT) ./node/supervisor ./node/certs $$($(GO) list ./... | grep -v '/node_modules/\|/e2e$$\|/balancer/sim$$\|/e2e/arch$$') || status=1; \
 	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) $(ALONE) || status=1; \
-	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -v ./e2e || status=1; \
+	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -v $(if $(WHOLE),,-skip '$(LONG)') ./e2e || status=1; \
 	{ set +x; } 2>/dev/null; if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	exit $$status
+
+test-long: ## upgrades from former releases, the manual's commands, a short random test, comparisons with PM2; 4 minutes, as root
+	-@.ci/setup
+	NODE_EXTRA_CA_CERTS= $(PLAIN) test -trimpath -vet=off -count=1 -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -v -run '$(LONG)' ./e2e
 
 test-programs: ## gunicorn, uvicorn, puma and PHP under meshnode; those that are not installed are skipped, and their Debian packages named
 	$(GO) test -count=1 -timeout=$(TIMEOUT) -v -run '^(TestPrograms|TestGoProgram)$$' ./e2e
