@@ -3,7 +3,6 @@ package importer
 import (
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"meshnode/store/spec"
@@ -54,8 +53,7 @@ func (t *town) dropInvalidMoves(a *app) {
 		return
 	}
 	a.moves = slices.DeleteFunc(a.moves, func(m move) bool {
-		code, _ := strconv.Atoi(m.code) // goodMove has checked it
-		valid := goodWeb(spec.Web{Hosts: a.hosts, Redirects: []spec.Redirect{{From: m.host + m.from, To: m.to, Code: code}}})
+		valid := goodMoveAt(a.hosts, m)
 		if !valid {
 			t.notes.add(m.at, whyAnswer, shown(m.host+m.from))
 		}

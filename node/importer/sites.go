@@ -222,9 +222,14 @@ func goodNames(names string) bool {
 
 // goodMove reports whether an app file takes a redirect.
 func goodMove(m move) bool {
+	m.host = cmp.Or(strings.Replace(m.host, "*.", "any.", 1), "a.test")
+	return goodMoveAt([]string{m.host}, m)
+}
+
+// goodMoveAt reports whether an app with these hosts takes a redirect.
+func goodMoveAt(hosts []string, m move) bool {
 	code, _ := strconv.Atoi(m.code)
-	host := cmp.Or(strings.Replace(m.host, "*.", "any.", 1), "a.test")
-	return goodWeb(spec.Web{Hosts: []string{host}, Redirects: []spec.Redirect{{From: host + m.from, To: m.to, Code: code}}})
+	return goodWeb(spec.Web{Hosts: hosts, Redirects: []spec.Redirect{{From: m.host + m.from, To: m.to, Code: code}}})
 }
 
 // goodWeb asks those who hold the apps whether they would take a value.
