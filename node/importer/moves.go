@@ -35,9 +35,8 @@ func (t *town) move() {
 func (t *town) dropWideMoves(a *app) {
 	all := slices.Clone(a.moves)
 	a.moves = slices.DeleteFunc(a.moves, func(m move) bool {
-		domain, wild := strings.CutPrefix(m.host, "*")
 		caught := slices.IndexFunc(a.hosts, func(host string) bool {
-			return wild && host != m.host && strings.HasSuffix(host, domain) &&
+			return host != m.host && spec.HostCovers(m.host, host) &&
 				!slices.ContainsFunc(all, func(own move) bool { return own.host == host && own.from == m.from })
 		})
 		if caught >= 0 {

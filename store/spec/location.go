@@ -125,11 +125,11 @@ func (w Web) validateRedirect(r Redirect) error {
 
 // serves reports whether a host is one of the app's.
 func (w Web) serves(host string) bool {
-	return slices.ContainsFunc(w.Hosts, func(h string) bool { return covers(h, host) })
+	return slices.ContainsFunc(w.Hosts, func(h string) bool { return HostCovers(h, host) })
 }
 
-// covers reports whether a host, or all names below a domain, stand for another one too.
-func covers(h, host string) bool {
+// HostCovers reports whether a host, or all names below a domain, stand for another one too.
+func HostCovers(h, host string) bool {
 	domain, wild := strings.CutPrefix(h, "*")
 	return h == host || wild && strings.HasSuffix(host, domain)
 }
@@ -154,7 +154,7 @@ func (w Web) loops(r Redirect) bool {
 	if _, rest, ok := strings.Cut(to, "://"); ok {
 		at := strings.IndexAny(rest+"/", "/?#")
 		name, _, _ := strings.Cut(strings.ToLower(rest[:at]), ":")
-		if host != "" && !covers(host, name) || host == "" && !w.serves(name) {
+		if host != "" && !HostCovers(host, name) || host == "" && !w.serves(name) {
 			return false
 		}
 		to = rest[at:]
