@@ -74,6 +74,16 @@ func TestRequestsWithoutAWindowTakeTurns(t *testing.T) {
 	}
 }
 
+func TestOpeningEachWindowIsNoFlood(t *testing.T) {
+	p := newClient(t).set(settingInitialWindow, 0)
+	for i := range uint32(200) {
+		p.whole(1+2*i, get).raw(frameWindowUpdate, 0, 1+2*i, number(defaultWindow))
+	}
+	if err := p.deliver().conn.Err(); err != nil {
+		t.Error(err)
+	}
+}
+
 // Long polls and event streams hold no bytes, and must not keep the client's other requests waiting.
 func TestQuietAnswersGiveUpTheirTurn(t *testing.T) {
 	p := newClient(t).set(settingInitialWindow, 500)
