@@ -142,6 +142,18 @@ func (v HeaderVersion) format(o *origin) ([]byte, error) {
 	return proxyproto.HeaderProxyFromAddrs(byte(v), net.TCPAddrFromAddrPort(o.client), net.TCPAddrFromAddrPort(local)).Format()
 }
 
+// For returns the header of a connection that carries the requests of one client; nil without a version.
+func (v HeaderVersion) For(client, local netip.AddrPort) ([]byte, error) {
+	if v == 0 {
+		return nil, nil
+	}
+	client, local = netip.AddrPortFrom(client.Addr().Unmap(), client.Port()), netip.AddrPortFrom(local.Addr().Unmap(), local.Port())
+	if client.Addr().Is4() != local.Addr().Is4() { // a proxy in front has named a client of the other family
+		local = netip.AddrPort{}
+	}
+	return v.format(&origin{client: client, local: local})
+}
+
 // OwnHeader is the header of a connection that the node makes for itself, such as a health check; nil without a version. Version 2 has a word for it.
 // Version 1 says UNKNOWN, which some receivers refuse, gunicorn and puma among them; so it names the loopback.
 func (v HeaderVersion) OwnHeader() []byte {

@@ -32,8 +32,9 @@ type HTTPClient struct {
 	App, Key string // App and Key are the listener that it came to.
 	FD       int    // FD is its socket, which is the taker's.
 	Client   netip.AddrPort
-	Here     bool   // Here: the relay's first loop calls.
-	Over     func() // Over is to be called once the socket is closed.
+	Local    netip.AddrPort // Local is the address that the client has connected to, if that is known already.
+	Here     bool           // Here: the relay's first loop calls.
+	Over     func()         // Over is to be called once the socket is closed.
 }
 
 // WorkerConn is a connection that Requests have opened to a worker of this server.
@@ -68,7 +69,7 @@ func (c *conn) serveHTTP(l *listener, here bool) {
 	if !l.options.eager {
 		nonblock.Set(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // the engine finds out by itself who is gone
 	}
-	c.s.o.Requests.Serve(HTTPClient{App: c.app, Key: c.key, FD: c.fd, Client: c.client, Here: here, Over: c.end})
+	c.s.o.Requests.Serve(HTTPClient{App: c.app, Key: c.key, FD: c.fd, Client: c.client, Local: c.local, Here: here, Over: c.end})
 }
 
 // acceptHTTP serves a connection of a listener that is for Requests. here tells that the relay's first loop calls.

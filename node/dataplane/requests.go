@@ -133,10 +133,10 @@ func (q *requests) known(app string) (one, known bool) {
 // Serve implements proxy.Requests.
 func (q *requests) Serve(v proxy.HTTPClient) {
 	if v.App == "" && v.Key == keyWebTLS {
-		q.greet(v.FD, v.Client, v.Over)
+		q.greet(v)
 		return
 	}
-	q.engine.Serve(web.Arrival{Side: relay.Side{FD: v.FD}, Client: v.Client, App: v.App, Over: v.Over, Here: v.Here})
+	q.engine.Serve(web.Arrival{Side: relay.Side{FD: v.FD}, Client: v.Client, Local: v.Local, App: v.App, Over: v.Over, Here: v.Here})
 }
 
 // Peer implements proxy.Requests.
@@ -167,9 +167,13 @@ func (q ways) Worker(to web.At, first netip.AddrPort, alone bool) (web.Way, erro
 	}
 	crashed, silent := func() bool { return w.PID > 0 && procfs.Ending(w.PID) }, func() { q.silent(to) }
 	if w.Channel == nil {
-		at := targetOf(w).at
+		at, version := targetOf(w).at, targetOf(w).Header()
 		if to.Port != 0 {
-			at = netip.AddrPortFrom(at.Addr(), uint16(to.Port))
+			at, version = netip.AddrPortFrom(at.Addr(), uint16(to.Port)), 0
+		}
+		header, err := version.For(first, to.Local)
+		if err != nil {
+			return web.Way{}, fmt.Errorf("write a PROXY protocol header: %w", err)
 		}
 		fd, ours, ok := nonblock.Dial(at)
 		if !ok {
@@ -182,7 +186,7 @@ func (q ways) Worker(to web.At, first netip.AddrPort, alone bool) (web.Way, erro
 		if to.Port == 0 {
 			proxy.WorkerConn{App: to.App, Worker: to.Worker, Client: first, Ours: ours, Moved: func() { moved.Store(true) }}.Watch(q.plane.Proxy)
 		}
-		return web.Way{Side: relay.Side{FD: fd}, Moved: moved.Load, Crashed: crashed, Silent: silent}, nil
+		return web.Way{Side: relay.Side{FD: fd}, Moved: moved.Load, Crashed: crashed, Silent: silent, Header: header}, nil
 	}
 	key, ok := q.routes.keyFor(to)
 	if !ok {

@@ -68,7 +68,7 @@ func (x *exchange) log() {
 	}
 	b := strconv.AppendInt(append(k.line, `,"status":`...), int64(k.status), 10)
 	if x.request.grpc {
-		b = appendCallStatus(b, k.callStatus, x.answer.chunks.Trailers())
+		b = appendCallStatus(b, k.callStatus, x.answer.chunks.Trailers(nil))
 	}
 	b = strconv.AppendInt(append(b, `,"received":`...), x.request.sent, 10)
 	b = strconv.AppendInt(append(b, `,"sent":`...), sent, 10)

@@ -12,7 +12,8 @@ type body struct {
 	left    int64 // of a body with a length
 	sent    int64 // bytes of the body so far
 	chunks  http1.Chunks
-	rest    bool // fields behind the last chunk are sent on
+	rest    bool                   // fields behind the last chunk are sent on
+	skip    func(name []byte) bool // those that are not
 	over    bool
 }
 
@@ -20,6 +21,18 @@ type body struct {
 func (m *body) begin(h *http1.Head, out http1.Framing, rest bool) {
 	*m = body{in: h.Body, out: out, left: h.Size, rest: rest}
 	m.over = m.in == http1.None || m.in == http1.Length && m.left == 0
+	if m.in == http1.Chunked {
+		m.skip = h.OwnFields()
+	}
+}
+
+// skipTrailers leaves further trailers out.
+func (m *body) skipTrailers(skip func(name []byte) bool) {
+	if first := m.skip; first != nil {
+		m.skip = func(name []byte) bool { return first(name) || skip(name) }
+	} else {
+		m.skip = skip
+	}
 }
 
 // next takes what b has of the body. send is to be sent, and is a part of b or of scratch, whose capacity holds b and a little more; after is what follows the body.
@@ -54,7 +67,7 @@ func (m *body) next(b, scratch []byte) (send, after []byte, why *http1.Refusal) 
 		if over {
 			send = append(send, http1.LastChunk...)
 			if m.rest {
-				send = append(send, m.chunks.Trailers()...)
+				send = append(send, m.chunks.Trailers(m.skip)...)
 			}
 			send = append(send, http1.LastLine...)
 		}

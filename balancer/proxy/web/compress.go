@@ -53,12 +53,51 @@ func (all *compressorPool) put(q *compressor) {
 	all.spare.Put(q)
 }
 
-// compress takes the answer to compress it, if it is one that is worth it and that the client takes.
+// compress takes the answer to compress it, if it is one that is worth it and that the client takes. An answer without a body
+// describes the one that GET would get (RFC 9110, 8.6 and 15.4.5).
 func (x *exchange) compress(a *http1.Answer) {
-	if !x.about.gzip || a.Status < 200 || a.Status == 206 || a.Body == http1.None || a.Body == http1.Length && a.Size < squeezeLeast || !compressible(a) {
-		return
+	varyByEncoding(a)
+	size := a.Promised
+	if a.Body == http1.Length {
+		size = a.Size
 	}
-	x.answer.compressor = x.c.s.e.compressors.take()
+	switch {
+	case !x.about.gzip || a.Status == 204 || a.Status == 206:
+	case a.Status == 304:
+		if a.Promised = -1; x.about.weakTags {
+			markCompressed(a)
+		}
+	case size >= 0 && size < squeezeLeast || !compressible(a):
+	default:
+		if !x.about.headOnly {
+			if x.answer.compressor = x.c.s.e.compressors.take(); x.answer.compressor == nil {
+				return
+			}
+		}
+		markCompressed(a)
+		a.Promised, a.Fields = -1, append(a.Fields, http1.Field{Name: []byte("Content-Encoding"), Value: []byte("gzip")})
+	}
+}
+
+// varyByEncoding tells caches that the answer depends on Accept-Encoding, unless it says so already.
+func varyByEncoding(a *http1.Answer) {
+	for _, f := range a.Fields {
+		if !http1.Is(f.Name, "vary") {
+			continue
+		}
+		for name := range bytes.SplitSeq(f.Value, []byte{','}) {
+			if name = bytes.TrimSpace(name); http1.Is(name, "accept-encoding") || string(name) == "*" {
+				return
+			}
+		}
+	}
+	a.Fields = append(a.Fields, http1.Field{Name: []byte("Vary"), Value: []byte("Accept-Encoding")})
+}
+
+// hasDigest reports whether a field holds a checksum of the body, which compression would falsify, or announces trailers.
+func hasDigest(f http1.Field) bool {
+	return http1.Is(f.Name, "content-digest") || http1.Is(f.Name, "repr-digest") || http1.Is(f.Name, "digest") ||
+		http1.Is(f.Name, "content-md5") || http1.Is(f.Name, "trailer")
 }
 
 // compressible reports whether an answer is uncompressed text that may be changed.
@@ -66,7 +105,7 @@ func compressible(a *http1.Answer) bool {
 	text := false
 	for _, f := range a.Fields {
 		switch {
-		case http1.Is(f.Name, "content-encoding") || http1.Is(f.Name, "content-range"):
+		case http1.Is(f.Name, "content-encoding") || http1.Is(f.Name, "content-range") || hasDigest(f):
 			return false
 		case http1.Is(f.Name, "cache-control") && bytes.Contains(bytes.ToLower(f.Value), []byte("no-transform")):
 			return false
@@ -84,7 +123,6 @@ func compressible(a *http1.Answer) bool {
 
 // markCompressed changes what the head of a compressed answer says of it.
 func markCompressed(a *http1.Answer) {
-	a.Body = http1.Chunked
 	for i, f := range a.Fields {
 		switch {
 		case http1.Is(f.Name, "etag") && bytes.HasPrefix(f.Value, []byte{'"'}): // the bytes are others now

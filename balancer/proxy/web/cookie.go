@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"meshnode/balancer"
@@ -101,10 +102,10 @@ func shared(a *http1.Answer) bool {
 func (x *exchange) belongs(t balancer.Target) bool {
 	s := x.c.s
 	for _, key := range s.e.o.Secrets() {
-		if t.Kind == balancer.KindPeer && x.about.cookie[:2*macSize] == s.names.of(key, t) {
+		if t.Kind == balancer.KindPeer && x.about.sticky.cookie[:2*macSize] == s.names.of(key, t) {
 			return true
 		}
-		if t.Kind != balancer.KindPeer && x.about.cookie == s.valueFor(key, t) {
+		if t.Kind != balancer.KindPeer && x.about.sticky.cookie == s.valueFor(key, t) {
 			return true
 		}
 	}
@@ -116,20 +117,57 @@ func (s *shard) valueFor(key []byte, worker balancer.Target) string {
 	return s.names.of(key, balancer.Target{Kind: balancer.KindPeer, ID: s.e.o.Node}) + s.names.of(key, worker)
 }
 
-// appendCookie appends the field that gives a client the cookie of the worker here that serves it, if it has another or none.
-func (x *exchange) appendCookie(b []byte) []byte {
-	if !x.site.Cookie || x.about.shared || x.r.Target.Kind != balancer.KindWorker {
-		return b
+// stickiness is what a request says for the sticky cookie.
+type stickiness struct {
+	cookie  string // that the client has
+	secure  bool   // the client speaks TLS
+	relayed bool   // the first server decides whether the client gets the new cookie, and with which attributes
+}
+
+func (c *client) stickinessOf(r *http1.Request, m *routing) stickiness {
+	if c.arrival.Peer == "" {
+		return stickiness{cookie: cookieOf(r, m.site.cookie), secure: m.secure}
 	}
-	name, _, _ := strings.Cut(x.r.Target.ID, "#")
-	s := x.c.s
-	value := s.valueFor(s.e.o.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: name})
-	if value == x.about.cookie {
-		return b
+	switch told := field(&r.Head, fieldCookie); len(told) {
+	case 0: // the first server is of an older release
+		return stickiness{cookie: cookieOf(r, m.site.cookie), secure: string(field(&r.Head, fieldProto)) == "https"}
+	case cookieSize:
+		return stickiness{cookie: string(told), relayed: true}
 	}
-	b = append(append(b, "Set-Cookie: "+x.site.cookie+"="...), value...)
-	if x.about.secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
-		return append(b, "; Path=/; HttpOnly; Secure; SameSite=None\r\n"...)
+	return stickiness{relayed: true}
+}
+
+// takeCookie returns the cookie of the worker that has answered, or "" if the client has it already. A peer names the cookie
+// in a field of its own, because only the first server knows the client's connection and the site's headers.
+func (x *exchange) takeCookie(up *upstream, a *http1.Answer) (value string) {
+	switch {
+	case !x.site.Cookie:
+	case up.t.Kind == balancer.KindWorker:
+		s := x.c.s
+		name, _, _ := strings.Cut(up.t.ID, "#")
+		value = s.valueFor(s.e.o.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: name})
+	case up.t.Kind == balancer.KindPeer:
+		value = string(field(&a.Head, fieldCookie))
+		a.Fields = slices.DeleteFunc(a.Fields, func(f http1.Field) bool { return ofNodes(f.Name) })
 	}
-	return append(b, "; Path=/; HttpOnly; SameSite=Lax\r\n"...)
+	if value == x.about.sticky.cookie {
+		return ""
+	}
+	return value
+}
+
+// setCookie gives the client a new cookie, unless caches would give it to other clients too.
+func (x *exchange) setCookie(a *http1.Answer, value string) {
+	if value != "" && x.about.sticky.relayed {
+		a.Fields = append(a.Fields, http1.Field{Name: []byte(fieldCookie), Value: []byte(value)})
+		return
+	}
+	if value == "" || shared(a) {
+		return
+	}
+	attributes := "; Path=/; HttpOnly; SameSite=Lax"
+	if x.about.sticky.secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
+		attributes = "; Path=/; HttpOnly; Secure; SameSite=None"
+	}
+	a.Fields = append(a.Fields, http1.Field{Name: []byte("Set-Cookie"), Value: []byte(x.site.cookie + "=" + value + attributes)})
 }

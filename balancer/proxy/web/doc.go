@@ -14,9 +14,9 @@
 //
 // Files in reading order:
 //   - engine.go, client.go: the engine, and a client's connection
-//   - table.go, pathprefix.go, route.go: which site gets a request
+//   - table.go, pathprefix.go, route.go, spelling.go, locations.go: which site gets a request, and which guards hold
 //   - edge.go, trust.go, limit.go, rules.go, redirect.go, guard.go: a site's rules
-//   - exchange.go, fields.go, body.go: one request and its states
+//   - exchange.go, request.go, fields.go, body.go: one request and its states
 //   - place.go, cookie.go, files.go, upstream.go, idle.go, dials.go: the target, and the connection to it
 //   - answer.go, compress.go, own.go, upgrade.go, accesslog.go: the answer
 //   - session.go, grpc.go: HTTP/2 with clients, and with workers

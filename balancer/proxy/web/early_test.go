@@ -17,10 +17,10 @@ func tooBig(w net.Conn) {
 }
 
 // A worker that refuses a body without reading it, and ends the connection, is heard all the same.
-func TestAnswerBeforeTheBodyIsRead(t *testing.T) {
+func testAnswerBeforeTheBodyIsRead(t *testing.T, at arrangement) {
 	for name, size := range map[string]int{"small": 100 << 10, "large": 8 << 20} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, "a")
+			s := at.site(t)
 			s.speaks("w", tooBig)
 			for range 20 {
 				c, err := net.Dial("tcp", s.addr)
@@ -47,8 +47,8 @@ func TestAnswerBeforeTheBodyIsRead(t *testing.T) {
 }
 
 // A browser reads the answer when it has sent the whole body, which takes it a while.
-func TestAnswerIsReadBehindTheBody(t *testing.T) {
-	s := edged(t, Edge{})
+func testAnswerIsReadBehindTheBody(t *testing.T, at arrangement) {
+	s := at.edged(t, Edge{})
 	s.speaks("w", tooBig)
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {

@@ -23,8 +23,9 @@ type Edge struct {
 	Stopped  bool              // Stopped: nobody is to be asked.
 	Clients  string            // Clients are the authorities (PEM) of which each client must have a certificate; empty = none must.
 	// Judge is told with which status a worker has answered, also where it did not. It is called by several goroutines at once; nil = nobody wants to know.
-	Judge   func(worker string, status int)
-	Workers Protocol // Workers is what the site's workers speak.
+	Judge      func(worker string, status int)
+	Workers    Protocol // Workers is what the site's workers speak.
+	SendsProxy bool     // SendsProxy: the workers expect a PROXY protocol header.
 }
 
 // Protocol is what workers speak.
@@ -41,15 +42,8 @@ const (
 func (c *client) refused(r *http1.Request, m *routing) (why *http1.Refusal) {
 	s := m.site
 	c = c.connection() // the streams of a connection share its count and its certificate
-	if s.Limit != nil {
-		wait, forgotten := s.Limit.Take(m.client.Addr(), time.Now())
-		stats := &c.s.e.stats
-		stats.forgotten.Add(int64(forgotten))
-		if wait > 0 {
-			stats.limited.Add(1)
-			m.reply = &reply{status: 429, text: "this site takes fewer requests of one client", retry: wait}
-			return nil
-		}
+	if c.overLimit(s.Limit, m) || slices.ContainsFunc(s.inner.limits, func(l *Limit) bool { return c.overLimit(l, m) }) {
+		return nil
 	}
 	if s.Enter != nil && c.arrival.App == "" && !c.enters(s) {
 		return &http1.Refusal{Status: 503, Why: "too many connections to this site"}
@@ -60,13 +54,30 @@ func (c *client) refused(r *http1.Request, m *routing) (why *http1.Refusal) {
 	switch {
 	case c.arrival.Secure && (s.Workers == TLS || c.arrival.Name != string(plain(make([]byte, 0, 256), r.Host))): // it was made for another host, which asks for less
 		return &http1.Refusal{Status: 421, Why: "this site needs a connection of its own"}
-	case !c.arrival.Secure && !m.secure && c.elsewhere(r) != nil: // where it is asked for
+	case c.arrival.Secure && c.proves(s.Clients):
+		m.cert = c.proof.shown
 		return nil
-	case !c.arrival.Secure || !c.proves(s.Clients):
-		return &http1.Refusal{Status: 403, Why: "this site serves only those who have a certificate for it"}
+	case !c.arrival.Secure && !m.secure:
+		if m.reply = c.elsewhere(r); m.reply != nil { // where the certificate is asked for
+			return nil
+		}
 	}
-	m.cert = c.proof.shown
-	return nil
+	return &http1.Refusal{Status: 403, Why: "this site serves only those who have a certificate for it"}
+}
+
+// overLimit counts a request, and sets its reply if the client has sent too many. nil is no limit.
+func (c *client) overLimit(l *Limit, m *routing) bool {
+	if l == nil {
+		return false
+	}
+	wait, forgotten := l.Take(m.client.Addr(), time.Now())
+	stats := &c.s.e.stats
+	stats.forgotten.Add(int64(forgotten))
+	if wait > 0 {
+		stats.limited.Add(1)
+		m.reply = &reply{status: 429, text: "this site takes fewer requests of one client", retry: wait}
+	}
+	return wait > 0
 }
 
 // countedSite is a site that a connection has asked for, and that counts its clients.

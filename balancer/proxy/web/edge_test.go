@@ -17,8 +17,8 @@ import (
 )
 
 // edged is an engine whose one site wants something done at the edge.
-func edged(t *testing.T, e Edge) *site {
-	return newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: e}})
+func (at arrangement) edged(t *testing.T, e Edge) *site {
+	return at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: e}})
 }
 
 const shopEnd = "Host: shop.test\r\nConnection: close\r\n\r\n"
@@ -38,12 +38,12 @@ func answer(t *testing.T, text string) (*http.Response, string) {
 }
 
 // Who asks is said by those proxies alone that the site trusts, and by the last one in the chain that is not trusted itself.
-func TestTrustedProxies(t *testing.T) {
+func testTrustedProxies(t *testing.T, at arrangement) {
 	tells := func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, r.Header["X-Forwarded-For"], r.Header.Get("X-Forwarded-Proto"), r.Header.Get("X-Forwarded-Host"), r.Header["Forwarded"], r.Header.Get("X-Request-Id") == "their-id")
 	}
-	trusted := edged(t, Edge{Trusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("10.0.0.0/8")}})
-	other := edged(t, Edge{Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
+	trusted := at.edged(t, Edge{Trusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("10.0.0.0/8")}})
+	other := at.edged(t, Edge{Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
 	trusted.worker("w", tells)
 	other.worker("w", tells)
 	const plain = "[127.0.0.1] http shop.test [] false"
@@ -78,7 +78,7 @@ func TestTrustedProxies(t *testing.T) {
 }
 
 // A client has so many requests at once, and then as many as come back in the time; others have theirs.
-func TestLimit(t *testing.T) {
+func testLimit(t *testing.T, at arrangement) {
 	l, now, forgotten := NewLimit(3, 3*time.Second), time.Unix(1000, 0), 0
 	take := func(client string, after, want time.Duration) {
 		t.Helper()
@@ -106,7 +106,7 @@ func TestLimit(t *testing.T) {
 	if n := len(l.now) + len(l.before); n > 2*limitClients || n+forgotten != 3*limitClients+4 { // with the entries of the three above, of whom one came again
 		t.Errorf("%d clients are known, %d were forgotten", n, forgotten)
 	}
-	s := edged(t, Edge{Limit: NewLimit(2, time.Hour)})
+	s := at.edged(t, Edge{Limit: NewLimit(2, time.Hour)})
 	s.worker("w", hello)
 	c := s.client()
 	for i, want := range []int{200, 200, 429, 429} {
@@ -128,7 +128,7 @@ func TestLimit(t *testing.T) {
 func TestLog(t *testing.T) {
 	lines := make(chan string, 16)
 	e := Edge{Log: func(line []byte) { lines <- string(line) }}
-	a, b := edged(t, e), edged(t, e)
+	a, b := local.edged(t, e), local.edged(t, e)
 	a.worker("shop/3#1", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/cut" {
 			panic(http.ErrAbortHandler)
@@ -183,8 +183,8 @@ func TestLog(t *testing.T) {
 }
 
 // Texts are compressed for those who take them so, and come whole, whatever their framing was.
-func TestCompress(t *testing.T) {
-	s := edged(t, Edge{Compress: true})
+func testCompress(t *testing.T, at arrangement) {
+	s := at.edged(t, Edge{Compress: true})
 	text := strings.Repeat("a text that repeats itself. ", 20000)
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", r.URL.Query().Get("type"))
@@ -247,8 +247,8 @@ func TestCompress(t *testing.T) {
 }
 
 // While an app is stopped, its clients see the page that it has for them.
-func TestMaintenance(t *testing.T) {
-	s := edged(t, Edge{Stopped: true, Page: func() []byte { return []byte("<h1>/down.html</h1>") }})
+func testMaintenance(t *testing.T, at arrangement) {
+	s := at.edged(t, Edge{Stopped: true, Page: func() []byte { return []byte("<h1>/down.html</h1>") }})
 	s.worker("w", hello)
 	resp, body := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
 	if resp.StatusCode != 503 || body != "<h1>/down.html</h1>" || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") || resp.Header.Get("Retry-After") == "" {
@@ -257,8 +257,8 @@ func TestMaintenance(t *testing.T) {
 }
 
 // A site that wants certificates of its clients serves nobody without one, also not on a connection that was made for another site.
-func TestClientCertificates(t *testing.T) {
-	s := edged(t, Edge{Clients: "staff"})
+func testClientCertificates(t *testing.T, at arrangement) {
+	s := at.edged(t, Edge{Clients: "staff"})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header["Client-Cert"]) })
 	var asked atomic.Int64
 	ann := func(to string) (string, bool) {
@@ -288,8 +288,8 @@ func TestClientCertificates(t *testing.T) {
 }
 
 // Workers that take nothing more are busy: clients are told to come again, and not that something is broken.
-func TestWorkersThatTakeNothing(t *testing.T) {
-	s := edged(t, Edge{})
+func testWorkersThatTakeNothing(t *testing.T, at arrangement) {
+	s := at.edged(t, Edge{})
 	s.door("w").Close() // at once, unlike that of a server that has not begun
 	resp, body := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
 	if resp.StatusCode != 503 || !strings.Contains(body, "busy") {

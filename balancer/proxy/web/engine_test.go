@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,6 +44,7 @@ type site struct {
 	as      atomic.Pointer[Arrival] // what is said of the next connections
 	secrets atomic.Pointer[[][]byte]
 	crashed func() bool // of the workers
+	back    *site       // has the workers; nil = they are here
 }
 
 func newSite(t testing.TB, name string, routes ...Route) *site {
@@ -59,7 +61,7 @@ func newSite(t testing.TB, name string, routes ...Route) *site {
 		routes = []Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: s.bal.Picker("shop")}}}
 	}
 	for i := range routes {
-		for _, part := range append(routes[i].Parts, Part{Site: routes[i].Site}) {
+		for _, part := range slices.Concat(routes[i].Parts, routes[i].Named, []Part{{Site: routes[i].Site}}) {
 			part.Site.Picker = s.bal.Picker(part.Site.App)
 		}
 	}
@@ -122,7 +124,7 @@ func descriptor(t testing.TB, c net.Conn) (fd int) {
 }
 
 // Worker implements Ways.
-func (s *site) Worker(to At, _ netip.AddrPort, _ bool) (Way, error) {
+func (s *site) Worker(to At, client netip.AddrPort, _ bool) (Way, error) {
 	s.mu.Lock()
 	at := s.workers[to.Worker]
 	s.mu.Unlock()
@@ -130,7 +132,11 @@ func (s *site) Worker(to At, _ netip.AddrPort, _ bool) (Way, error) {
 	if !ok {
 		return Way{}, errors.New("nobody listens")
 	}
-	return Way{Side: relay.Side{FD: fd}, Crashed: s.crashed}, nil
+	way := Way{Side: relay.Side{FD: fd}, Crashed: s.crashed}
+	if to.Local.IsValid() {
+		way.Header = fmt.Appendln(nil, client.Addr(), to.Local)
+	}
+	return way, nil
 }
 
 // Peer implements Ways.
@@ -178,6 +184,9 @@ func (s *site) worker(id string, h http.HandlerFunc) *http.Server {
 // door is where a worker is reached, which is ready from now on.
 func (s *site) door(id string) net.Listener {
 	s.t.Helper()
+	if s.back != nil {
+		return s.back.door(id)
+	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		s.t.Fatal(err)
@@ -230,8 +239,8 @@ func errText(err error) string {
 	return err.Error()
 }
 
-func TestRequests(t *testing.T) {
-	s := newSite(t, "a")
+func testRequests(t *testing.T, at arrangement) {
+	s := at.site(t)
 	s.worker("w", hello)
 	const end = "Host: shop.test\r\nConnection: close\r\n\r\n"
 	for name, c := range map[string]struct{ ask, want string }{
@@ -265,8 +274,8 @@ func (s *site) client() *http.Client {
 	return &http.Client{Transport: tr, Timeout: limit}
 }
 
-func TestLargeBodies(t *testing.T) {
-	s := newSite(t, "a")
+func testLargeBodies(t *testing.T, at arrangement) {
+	s := at.site(t)
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/length" {
 			w.Header().Set("Content-Length", r.Header.Get("Size"))
@@ -318,8 +327,8 @@ func (check) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestUpgrade(t *testing.T) {
-	s := newSite(t, "a")
+func testUpgrade(t *testing.T, at arrangement) {
+	s := at.site(t)
 	s.worker("w", echoes)
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {
@@ -356,9 +365,9 @@ func speaks(t *testing.T, c net.Conn) {
 	}
 }
 
-// TestWorkerThatEndsKeptConnections: what nobody has read goes to the worker once more, also where it must not be sent twice.
-func TestWorkersThatEnd(t *testing.T) {
-	s := newSite(t, "a")
+// What nobody has read goes to the worker once more, also where it must not be sent twice.
+func testWorkersThatEnd(t *testing.T, at arrangement) {
+	s := at.site(t)
 	first := s.worker("w1", hello)
 	client := s.client()
 	ask := func() string {
@@ -421,9 +430,9 @@ func TestPeers(t *testing.T) {
 	}
 }
 
-func TestCookies(t *testing.T) {
+func testCookies(t *testing.T, at arrangement) {
 	route := Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true}}
-	a := newSite(t, "a", route)
+	a := at.site(t, route)
 	for _, id := range []string{"shop/0#1", "shop/1#2", "shop/2#3"} {
 		a.worker(id, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, id) })
 	}
@@ -451,12 +460,12 @@ func TestCookies(t *testing.T) {
 		t.Error("a forged cookie counts")
 	}
 	// The cluster key is replaced: clients stay on their workers, and get a cookie by the new one.
-	a.secrets.Store(&[][]byte{[]byte("new"), []byte("secret")})
+	a.setSecrets([]byte("new"), []byte("secret"))
 	again, renewed := ask(cookie)
 	if again != worker || renewed == "" || renewed == cookie {
 		t.Errorf("%s after %s, and the cookie %q after %q", again, worker, renewed, cookie)
 	}
-	a.secrets.Store(&[][]byte{[]byte("new")})
+	a.setSecrets([]byte("new"))
 	if again, fresh := ask(renewed); again != worker || fresh != "" {
 		t.Errorf("%s after %s, and the cookie %q", again, worker, fresh)
 	}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"time"
 
 	"meshnode/balancer/proxy/web/http1"
 )
@@ -14,6 +15,9 @@ const (
 	fieldWorker  = "Meshnode-Port"     // the worker's port, if it is another one than usual
 	fieldWaits   = "Meshnode-Waits"    // the body is held back until there is a worker; the same in the answer that says so
 	fieldRefused = "Meshnode-Refused"  // no worker here has room
+	fieldError   = "Meshnode-Error"    // why a peer answers in the worker's place
+	fieldCookie  = "Meshnode-Cookie"   // the client's sticky cookie, or "-"; in the answer, the new one
+	fieldLocal   = "Meshnode-Local"    // the address that the client has connected to
 	fieldFor     = "X-Forwarded-For"   // the same for workers
 	fieldProto   = "X-Forwarded-Proto" // http or https
 	fieldHost    = "X-Forwarded-Host"
@@ -26,10 +30,22 @@ const (
 
 // drops reports whether a field of a request is not passed on: what only nodes may say, and what a client says of itself in a proxy's place.
 func (c *client) drops(name []byte) bool {
-	if len(name) > len(fieldOwn) && http1.Is(name[:len(fieldOwn)], fieldOwn) {
-		return true
-	}
-	return c.arrival.Peer == "" && ofProxies(name)
+	return ofNodes(name) || c.arrival.Peer == "" && ofProxies(name)
+}
+
+func ofNodes(name []byte) bool {
+	return len(name) > len(fieldOwn) && http1.Is(name[:len(fieldOwn)], fieldOwn)
+}
+
+// isCredential reports whether a field must not stand in the trailers of plain HTTP (RFC 9110, 6.5.1). In gRPC it is metadata.
+func isCredential(name []byte) bool {
+	return http1.Is(name, "authorization") || http1.Is(name, "set-cookie") || http1.Is(name, "cookie")
+}
+
+// isForgedTrailer reports whether a client must not send a trailer. Some servers merge trailers into the head.
+func isForgedTrailer(name []byte) bool {
+	name = bytes.ReplaceAll(name, []byte{'_'}, []byte{'-'})
+	return isCredential(name) || ofNodes(name) || ofProxies(name)
 }
 
 // ofProxies reports whether a field is one that proxies tell workers, and no client does.
@@ -60,7 +76,26 @@ func (c *client) appendForwarded(b []byte, from *origin) []byte {
 	if from.cert != "" {
 		b = append(append(b, "\r\n"+fieldCert+": "...), from.cert...)
 	}
-	return append(b, '\r', '\n')
+	return append(b, from.via...)
+}
+
+// via is the line by which a gateway names itself and the protocol that the request came in (RFC 9110, 7.6.3).
+func (c *client) via(r *http1.Request) string {
+	switch {
+	case c.isStream():
+		return "\r\nVia: 2 meshnode\r\n"
+	case r.Minor == 0:
+		return "\r\nVia: 1.0 meshnode\r\n"
+	}
+	return "\r\nVia: 1.1 meshnode\r\n"
+}
+
+// dateField is the Date of an answer that leaves now (RFC 9110, 6.6.1).
+func (s *shard) dateField() http1.Field {
+	if now := time.Now(); now.Unix() != s.scratch.dateSecond {
+		s.scratch.date, s.scratch.dateSecond = now.UTC().AppendFormat(append(s.scratch.date[:0], "Date: "...), http1.DateLayout), now.Unix()
+	}
+	return http1.Field{Name: s.scratch.date[:len("Date")], Value: s.scratch.date[len("Date: "):]}
 }
 
 // newID names a request. It holds until the next one is read.

@@ -45,8 +45,8 @@ func TestUpgradeAndStopSendGoAwayTwice(t *testing.T) {
 }
 
 // A reload needs no GOAWAY. The client keeps its connection, and the old worker's ends with its last call.
-func TestReloadEndsOnlyTheWorkersConnection(t *testing.T) {
-	s, worker := grpcSite(t, 100)
+func testReloadEndsOnlyTheWorkersConnection(t *testing.T, at arrangement) {
+	s, worker := at.grpcSite(t, 100)
 	defer worker.Close()
 	closed := make(chan struct{}, 2)
 	old := &http.Server{Protocols: worker.Protocols, Handler: worker.Handler, ConnState: func(_ net.Conn, state http.ConnState) {
@@ -64,7 +64,7 @@ func TestReloadEndsOnlyTheWorkersConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	s.e.Retire("shop", "w1")
+	s.workerSide().e.Retire("shop", "w1")
 	expectEcho(t, send, res.Body)
 	send.Close()
 	if _, err := io.ReadAll(res.Body); err != nil || res.Trailer.Get("Grpc-Status") != "0" {

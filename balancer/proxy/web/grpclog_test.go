@@ -8,9 +8,9 @@ import (
 )
 
 // A failed call has the HTTP status 200. Its own status is in the trailers, or in the head if it has no messages.
-func TestLogHasTheStatusOfACall(t *testing.T) {
+func testLogHasTheStatusOfACall(t *testing.T, at arrangement) {
 	lines := make(chan string, 1)
-	back := edged(t, Edge{Workers: GRPC, Log: func(line []byte) { lines <- string(line) }})
+	s := at.edged(t, Edge{Workers: GRPC, Log: func(line []byte) { lines <- string(line) }})
 	worker := &http.Server{Protocols: new(http.Protocols), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
 		if r.Header.Get("Status-In") == "trailers" {
@@ -22,23 +22,21 @@ func TestLogHasTheStatusOfACall(t *testing.T) {
 	})}
 	worker.Protocols.SetUnencryptedHTTP2(true)
 	defer worker.Close()
-	ln := back.door("w1")
-	back.wg.Go(func() { _ = worker.Serve(ln) })
-	for _, s := range []*site{back, frontOf(back)} {
-		conn := s.http2Client()
-		for _, c := range [][3]string{{"trailers", "0", `"grpc_status":0,`}, {"head", "05", `"grpc_status":5,`}, {"trailers", `"`, ""}} {
-			call := grpcCall(strings.NewReader("hello"))
-			call.Header.Set("Status-In", c[0])
-			call.Header.Set("Status", c[1])
-			roundTrip(conn, call)
-			select {
-			case line := <-lines:
-				if !strings.Contains(line, `"status":200,`+c[2]+`"received"`) || !strings.Contains(line, `"protocol":"HTTP/2.0"`) {
-					t.Errorf("%s in the %s: %s", c[1], c[0], line)
-				}
-			case <-time.After(limit):
-				t.Fatal("no line")
+	ln := s.door("w1")
+	s.wg.Go(func() { _ = worker.Serve(ln) })
+	conn := s.http2Client()
+	for _, c := range [][3]string{{"trailers", "0", `"grpc_status":0,`}, {"head", "05", `"grpc_status":5,`}, {"trailers", `"`, ""}} {
+		call := grpcCall(strings.NewReader("hello"))
+		call.Header.Set("Status-In", c[0])
+		call.Header.Set("Status", c[1])
+		roundTrip(conn, call)
+		select {
+		case line := <-lines:
+			if !strings.Contains(line, `"status":200,`+c[2]+`"received"`) || !strings.Contains(line, `"protocol":"HTTP/2.0"`) {
+				t.Errorf("%s in the %s: %s", c[1], c[0], line)
 			}
+		case <-time.After(limit):
+			t.Fatal("no line")
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 // What an app guards at a path is its own however the path is written.
-func TestPathsInAnyForm(t *testing.T) {
-	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}}, Route{Hosts: []string{"shop.test"}, Paths: []string{"/admin"}, Site: &Site{App: "guarded", Edge: Edge{Stopped: true}}})
+func testPathsInAnyForm(t *testing.T, at arrangement) {
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}}, Route{Hosts: []string{"shop.test"}, Paths: []string{"/admin"}, Site: &Site{App: "guarded", Edge: Edge{Stopped: true}}})
 	s.worker("w", hello)
 	for path, want := range map[string]int{"/admin/x": 503, "/%61dmin/x": 503, "/x/../admin/x": 503, "//admin/x": 503, "/x/%2e%2e/admin": 503, "/administrator": 200, "/%2561dmin": 200} {
 		if resp, _ := answer(t, s.ask("GET "+path+" HTTP/1.1\r\n"+shopEnd)); resp.StatusCode != want {
@@ -26,10 +26,10 @@ func TestPathsInAnyForm(t *testing.T) {
 }
 
 // A request on whose connection a worker has ended without an answer goes to one other worker at most, and to none where the worker has crashed.
-func TestRequestsThatEndWorkers(t *testing.T) {
+func testRequestsThatEndWorkers(t *testing.T, at arrangement) {
 	for _, crashes := range []bool{false, true} {
-		s := newSite(t, "a")
-		s.crashed = func() bool { return crashes }
+		s := at.site(t)
+		s.workerSide().crashed = func() bool { return crashes }
 		var asked atomic.Int64
 		for i := range 4 {
 			s.worker(fmt.Sprint("w", i), func(w http.ResponseWriter, _ *http.Request) {
@@ -69,8 +69,8 @@ func TestRequestsOutliveServers(t *testing.T) {
 }
 
 // The head of a small answer comes with its end: programs store the session between the two.
-func TestSmallAnswersAreWhole(t *testing.T) {
-	s := newSite(t, "a")
+func testSmallAnswersAreWhole(t *testing.T, at arrangement) {
+	s := at.site(t)
 	var stored atomic.Bool
 	s.worker("w", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "2")
@@ -104,8 +104,8 @@ func TestSmallAnswersAreWhole(t *testing.T) {
 }
 
 // A worker hears of a client that does not wait for its answer.
-func TestClientsThatLeave(t *testing.T) {
-	s := newSite(t, "a")
+func testClientsThatLeave(t *testing.T, at arrangement) {
+	s := at.site(t)
 	begun, left := make(chan struct{}), make(chan struct{})
 	s.worker("w", func(_ http.ResponseWriter, r *http.Request) {
 		close(begun)
@@ -129,8 +129,8 @@ func TestClientsThatLeave(t *testing.T) {
 }
 
 // Each app of a host has a cookie of its own, and caches get none that they could give to others.
-func TestCookiesOfSeveralApps(t *testing.T) {
-	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true}}, Route{Hosts: []string{"shop.test"}, Paths: []string{"/chat"}, Site: &Site{App: "shop", Cookie: true}})
+func testCookiesOfSeveralApps(t *testing.T, at arrangement) {
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true}}, Route{Hosts: []string{"shop.test"}, Paths: []string{"/chat"}, Site: &Site{App: "shop", Cookie: true}})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", r.URL.Query().Get("cache"))
 	})

@@ -12,7 +12,7 @@ import (
 )
 
 // An answer reaches its client as the worker sends it, piece by piece and whole, however it is framed; and so does the next one on the same connection.
-func TestAnswersInPieces(t *testing.T) {
+func testAnswersInPieces(t *testing.T, at arrangement) {
 	const half = "half of the page;"
 	for name, c := range map[string]struct{ fields, first, second string }{
 		"until the end": {"Connection: close\r\n", half, half},
@@ -22,7 +22,7 @@ func TestAnswersInPieces(t *testing.T) {
 		for _, squeezes := range []bool{false, true} {
 			for _, minor := range []int{0, 1} {
 				t.Run(fmt.Sprintf("%s, HTTP/1.%d, compressed %v", name, minor, squeezes), func(t *testing.T) {
-					s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Compress: squeezes}}})
+					s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Compress: squeezes}}})
 					more := make(chan bool)
 					defer close(more) // also where the test fails: the worker is not to wait on
 					goOn := func() {
@@ -75,11 +75,11 @@ func TestAnswersInPieces(t *testing.T) {
 }
 
 // Scripts that answer by hand end their lines with LF alone, and other front servers take that.
-func TestAnswersWithoutCR(t *testing.T) {
+func testAnswersWithoutCR(t *testing.T, at arrangement) {
 	const page = "HTTP/1.0 200 OK\nContent-Type: text/plain\r\nX-By: hand\n\nfirst\nsecond\n\nthird\n"
 	for name, size := range map[string]int{"at once": len(page), "in drips": 1} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, "a")
+			s := at.site(t)
 			s.speaks("w", func(w net.Conn) {
 				for at := 0; at < len(page); at += size {
 					_, _ = io.WriteString(w, page[at:at+size]) // the client notices

@@ -19,10 +19,10 @@ import (
 )
 
 // What is passed on is read by workers as it was here: one request in, one out, and the next one behind it. What is refused reaches none.
-func TestWorkersReadTheSame(t *testing.T) {
+func testWorkersReadTheSame(t *testing.T, at arrangement) {
 	for name, start := range map[string]func(*testing.T, *site){"net-http": netHTTP, "node": node, "gunicorn": gunicorn} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, "a")
+			s := at.site(t)
 			s.as.Store(&Arrival{App: "shop"})
 			start(t, s)
 			served := 0

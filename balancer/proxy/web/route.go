@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"errors"
 	"net/netip"
 	"strconv"
 
@@ -10,52 +11,27 @@ import (
 
 // routing is what is to be done with a request: it is a site's, or has a reply of our own.
 type routing struct {
-	site  *Site
-	reply *reply
-	file  Presence // of the site's files has it
-	doubt bool     // its password is to be checked
-	path  []byte   // in the form that decides
-	port  int      // of the worker; 0 = the usual one
+	site     *Site
+	reply    *reply
+	file     Presence       // of the site's files has it
+	doubt    bool           // its password is to be checked
+	path     []byte         // in the form that decides
+	port     int            // of the worker; 0 = the usual one
+	fileOnly *http1.Refusal // what a guard answers unless a file does; nil = workers may answer
 	origin
 }
 
 // route finds out whose a request is.
 func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
-	t := c.s.e.table.Load()
 	m.origin = origin{client: c.arrival.Client, secure: c.arrival.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
-	switch {
-	case c.arrival.Peer != "":
-		m.client, _ = netip.ParseAddrPort(string(field(&r.Head, fieldClient)))
-		m.site = t.App(string(field(&r.Head, fieldSite)))
-		m.port, _ = strconv.Atoi(string(field(&r.Head, fieldWorker)))
-		if m.site == nil || !m.client.IsValid() {
-			return m, noWorkerHere()
-		}
-	case c.arrival.App != "":
-		if m.site = t.App(c.arrival.App); m.site != nil && m.site.divided() {
-			m.path = http1.Plain(r.Path, c.s.scratch.path[:0])
-			m.site = m.site.part(m.path)
-		}
-	default:
-		if ask := c.s.e.o.Challenge; ask != nil && !c.arrival.Secure && bytes.HasPrefix(r.Path, []byte("/.well-known/acme-challenge/")) {
-			if text, ok := ask(string(plain(make([]byte, 0, 256), r.Host)), string(r.Path)); ok {
-				m.reply = &reply{status: 200, text: text}
-				return m, nil
-			}
-		}
-		var known bool
-		m.path = http1.Plain(r.Path, c.s.scratch.path[:0])
-		if m.site, known = t.Find(r.Host, m.path); m.site == nil && !known {
-			return m, c.unknownHost(r.Host)
-		}
-		if m.site != nil && m.site.divided() {
-			m.site = m.site.part(m.path)
-		}
+	if why = c.findSite(r, &m); why != nil || m.reply != nil {
+		return m, why
 	}
-	if m.site == nil {
-		return m, &http1.Refusal{Status: 404, Why: "nothing is served at this path"}
-	}
-	if c.arrival.Peer == "" {
+	whole := m.site
+	if c.arrival.Peer == "" { // a peer has applied the locations to the requests that it forwards
+		if whole.divided() {
+			m.site = c.s.locate(whole, r, m.path)
+		}
 		if why = c.admitted(r, &m); why != nil || m.reply != nil {
 			return m, why
 		}
@@ -66,29 +42,70 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 	case m.site.MaxBody > 0 && r.Body == http1.Length && r.Size > m.site.MaxBody && c.arrival.Peer == "": // a part of the site may take more, and the peer has looked
 		return m, tooLarge()
 	}
-	if rules := m.site.Rules; rules != nil && rules.Strip != "" && c.arrival.Peer == "" {
+	if rules := c.rules(m.site); rules != nil && rules.Strip != "" {
 		strip(r, m.path, rules.Strip)
 	}
-	if m.site.Files != nil && m.port == 0 && r.Switch == nil && (isHead(r) || string(r.Method) == "GET") {
+	if m.site.Files != nil && m.port == 0 && readsFile(r) && !c.s.hidesPage(whole, r.Path) {
 		m.file = m.site.Files.Look(string(r.Path))
 	}
 	return m, nil
 }
 
+// findSite sets the site of a request, or the reply to a challenge of a certificate authority.
+func (c *client) findSite(r *http1.Request, m *routing) *http1.Refusal {
+	t := c.s.e.table.Load()
+	if c.arrival.Peer != "" {
+		m.client, _ = netip.ParseAddrPort(string(field(&r.Head, fieldClient)))
+		m.site = t.App(string(field(&r.Head, fieldSite)))
+		m.port, _ = strconv.Atoi(string(field(&r.Head, fieldWorker)))
+		if m.site == nil || !m.client.IsValid() {
+			return noWorkerHere()
+		}
+		return nil
+	}
+	m.path = http1.Plain(r.Path, c.s.scratch.path[:0])
+	if c.arrival.App != "" {
+		m.site = t.App(c.arrival.App)
+	} else {
+		if ask := c.s.e.o.Challenge; ask != nil && !c.arrival.Secure && isChallenge(r.Path) {
+			if text, ok := ask(string(plain(make([]byte, 0, 256), r.Host)), string(r.Path)); ok {
+				m.reply = &reply{status: 200, text: text}
+				return nil
+			}
+		}
+		var known bool
+		if m.site, known = t.Find(r.Host, m.path); m.site == nil && !known {
+			return c.unknownHost(r.Host)
+		}
+	}
+	if m.site == nil {
+		return &http1.Refusal{Status: 404, Why: "nothing is served at this path"}
+	}
+	return nil
+}
+
+// isChallenge reports whether a path, as it came, is that of an ACME challenge. Its token is base64url (RFC 8555, 8.3).
+func isChallenge(path []byte) bool {
+	token, ok := bytes.CutPrefix(path, []byte("/.well-known/acme-challenge/"))
+	return ok && len(token) > 0 && !bytes.ContainsFunc(token, func(c rune) bool {
+		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_')
+	})
+}
+
 // admitted looks whether a client's request gets as far as to a worker.
 func (c *client) admitted(r *http1.Request, m *routing) (why *http1.Refusal) {
 	m.told(r, m.site.Trusted)
-	if m.id == nil {
+	if m.via = c.via(r); m.id == nil {
 		m.id = c.s.newID()
+	}
+	if r.HTTPS && !m.secure { // RFC 9110, 7.4
+		return &http1.Refusal{Status: 421, Why: "an https:// target needs a connection with TLS"}
 	}
 	if why = c.refused(r, m); why != nil || m.reply != nil {
 		return why
 	}
 	rules := m.site.Rules
 	if rules != nil {
-		if m.path == nil {
-			m.path = http1.Plain(r.Path, c.s.scratch.path[:0])
-		}
 		if m.reply = c.redirected(r, m); m.reply != nil {
 			return nil
 		}
@@ -101,7 +118,27 @@ func (c *client) admitted(r *http1.Request, m *routing) (why *http1.Refusal) {
 	if rules != nil {
 		c.guarded(r, m)
 	}
+	if m.reply == nil && string(r.Method) == "OPTIONS" && !countForward(r) {
+		m.reply = &reply{status: 200}
+	}
 	return nil
+}
+
+// countForward lowers the Max-Forwards of a request; false means that it must go no further (RFC 9110, 7.6.2).
+func countForward(r *http1.Request) bool {
+	for i, f := range r.Fields {
+		if !http1.Is(f.Name, "max-forwards") {
+			continue
+		}
+		switch n, err := strconv.ParseUint(string(f.Value), 10, 32); {
+		case errors.Is(err, strconv.ErrSyntax):
+		case n == 0:
+			return false
+		default: // a number that is too large is read as the largest one
+			r.Fields[i].Value = strconv.AppendUint(nil, n-1, 10)
+		}
+	}
+	return true
 }
 
 // elsewhere sends a client to the same place over TLS, nil while there is no certificate for it.

@@ -24,6 +24,8 @@ type Rules struct {
 	Own       bool       // Own: the workers are file servers of ours, whose errors are our own.
 	// Page is what clients get in the place of an error of our own, nil where there is no such page. It does not block. nil = there are none.
 	Page func(status int) *Page
+
+	ambiguous bool // the request may be meant for another location, which has other users than Guard
 }
 
 // Page is a file that takes the place of an answer's text.
@@ -69,7 +71,7 @@ func NewChanges(all []Change) *Changes {
 		case !one.More:
 			c.gone = append(c.gone, lower)
 			c.sizes |= 1 << min(len(lower), 63)
-			c.ours = c.ours || ofProxies([]byte(lower))
+			c.ours = c.ours || ofProxies([]byte(lower)) || lower == "via"
 			c.add = slices.DeleteFunc(c.add, func(f http1.Field) bool { return http1.Is(f.Name, lower) })
 		}
 		if one.Value != "" {
@@ -119,7 +121,8 @@ func (c *Changes) removeLines(b []byte, from int) []byte {
 // Access tells by their addresses which clients may come. The smallest network that a client is in decides.
 type Access struct {
 	nets  []prefixSet
-	other bool // admits clients outside all listed networks
+	other bool    // admits clients outside all listed networks
+	also  *Access // has to admit the client too
 }
 
 // prefixSet are networks of one size.
@@ -152,8 +155,14 @@ func NewAccess(allow, deny []netip.Prefix) *Access {
 	return a
 }
 
-// admits reports whether a client may come.
+// admits reports whether a client may come. nil admits all.
 func (a *Access) admits(client netip.Addr) bool {
+	if a == nil {
+		return true
+	}
+	if !a.also.admits(client) {
+		return false
+	}
 	client = client.Unmap().WithZone("")
 	for _, s := range a.nets {
 		if s.bits > client.BitLen() {
@@ -230,18 +239,20 @@ func (c *client) redirected(r *http1.Request, m *routing) *reply {
 	return &reply{status: to.Code, location: where}
 }
 
-// authorities ask for a file below this path whether a host is ours. They come from anywhere, and have no password.
-const authorities = "/.well-known/acme-challenge/"
-
 // guarded looks whether a client may come, by its address and its password.
 func (c *client) guarded(r *http1.Request, m *routing) {
 	rules := m.site.Rules
 	switch {
-	case rules.Access == nil && rules.Guard == nil || bytes.HasPrefix(m.path, []byte(authorities)):
-	case rules.Access != nil && !rules.Access.admits(m.client.Addr()):
+	case !rules.Access.admits(m.client.Addr()):
 		m.reply = &reply{status: 403, text: "this site does not serve your address"}
+	case rules.ambiguous && field(&r.Head, "authorization") != nil:
+		m.reply = &reply{status: 400, text: "the path may mean locations with different passwords; write it as the site does"}
 	case rules.Guard != nil:
 		c.identified(rules.Guard, r, m)
+	}
+	// A certificate authority comes from anywhere and has no password. It may read the file that certbot has written.
+	if m.reply != nil && m.site.Files != nil && rules.Strip == "" && readsFile(r) && isChallenge(r.Path) {
+		m.fileOnly, m.reply = &http1.Refusal{Status: m.reply.status, Why: m.reply.text}, nil
 	}
 }
 
@@ -325,8 +336,9 @@ func instead(up *upstream, a *http1.Answer, b []byte, page *Page) []byte {
 			kept = append(kept, f)
 		}
 	}
-	a.Fields = append(kept, http1.Field{Name: []byte("Content-Type"), Value: []byte(page.Kind)}, http1.Field{Name: []byte("Content-Length"), Value: strconv.AppendInt(nil, int64(len(page.Text)), 10)})
+	a.Fields = append(kept, http1.Field{Name: []byte("Content-Type"), Value: []byte(page.Kind)})
 	if a.Body == http1.None {
+		a.Promised = int64(len(page.Text))
 		return b
 	}
 	a.Body, a.Size = http1.Length, int64(len(page.Text))

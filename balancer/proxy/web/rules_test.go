@@ -12,23 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"meshnode/balancer"
 )
-
-// ruled are two engines with the same table. The worker is at the second one where there is to be a server between it and the client.
-func ruled(t *testing.T, between bool, route func() Route, worker http.HandlerFunc) *site {
-	a, b := newSite(t, "a", route()), newSite(t, "b", route())
-	if !between {
-		a.worker("w", worker)
-		return a
-	}
-	b.worker("w", worker)
-	a.peers["b"] = b
-	a.bal.SetLink("b", true)
-	a.bal.Picker("shop").SetReport("b", balancer.Report{Ready: 1}, time.Now())
-	return a
-}
 
 func nets(all ...string) (out []netip.Prefix) {
 	for _, text := range all {
@@ -75,7 +59,7 @@ var shopRules = func() Route {
 }
 
 // What an operator has changed about requests holds once, whichever server has the worker.
-func TestRules(t *testing.T) {
+func testRules(t *testing.T, at arrangement) {
 	const from = "X-Forwarded-For: "
 	for _, c := range []struct{ ask, want string }{
 		{"GET /new?a=1 HTTP/1.1\r\nX-Tenant: us\r\nAccept-Encoding: br\r\n", `200 GET /new?a=1 host=internal:80 tenant=[eu] encoding=[] prefix=[] proto=[https]`},
@@ -94,38 +78,37 @@ func TestRules(t *testing.T) {
 		{"GET /api/@scope%2fname/?a=/api HTTP/1.1\r\n", "200 GET /@scope%2fname/?a=/api host"}, {"GET /%61pi/a%2fb HTTP/1.1\r\n", "200 GET /a/b host"}, {"GET /api/../api/%C3%A9%20?x HTTP/1.1\r\n", "200 GET /%C3%A9%20?x host"},
 		{"GET /api//x HTTP/1.1\r\n", "200 GET /x host"}, {"GET /api/v1/raw HTTP/1.1\r\n", "200 GET /api/v1/raw host"}, {"OPTIONS * HTTP/1.1\r\n", "200 OPTIONS * host"},
 	} {
-		for _, between := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%.40q,between=%v", c.ask, between), func(t *testing.T) {
-				s := ruled(t, between, shopRules, tells)
-				ask := c.ask
-				if !strings.Contains(ask, "Host: ") {
-					ask += "Host: shop.test\r\n"
-				}
-				body := ""
-				if strings.Contains(ask, "Length: 4") {
-					body = "body"
-				}
-				text := s.ask(ask + "Connection: close\r\n\r\n" + body)
-				if strings.HasPrefix(ask, "HEAD") {
-					text = strings.Replace(text, "Content-Length", "Would-Be", 1)
-				}
-				resp, got := answer(t, text)
-				if to := resp.Header.Get("Location"); to != "" {
-					got = to
-				}
-				if got = fmt.Sprint(resp.StatusCode, " ", got); !strings.HasPrefix(got, c.want) || resp.StatusCode < 400 && resp.StatusCode != 200 && got != c.want {
-					t.Errorf("%q, want %q", got, c.want)
-				}
-				h := resp.Header
-				links := []string{"</own>", "</a.css>"}
-				if resp.StatusCode != 200 {
-					links = links[1:]
-				}
-				if !slices.Equal(h["X-Frame-Options"], []string{"DENY"}) || h["X-Powered-By"] != nil || !slices.Equal(h["Link"], links) || (h.Get("WWW-Authenticate") == `Basic realm="shop/staff", charset="UTF-8"`) != (resp.StatusCode == 401) {
-					t.Errorf("%v", h)
-				}
-			})
-		}
+		t.Run(fmt.Sprintf("%.40q", c.ask), func(t *testing.T) {
+			s := at.site(t, shopRules())
+			s.worker("w", tells)
+			ask := c.ask
+			if !strings.Contains(ask, "Host: ") {
+				ask += "Host: shop.test\r\n"
+			}
+			body := ""
+			if strings.Contains(ask, "Length: 4") {
+				body = "body"
+			}
+			text := s.ask(ask + "Connection: close\r\n\r\n" + body)
+			if strings.HasPrefix(ask, "HEAD") {
+				text = strings.Replace(text, "Content-Length", "Would-Be", 1)
+			}
+			resp, got := answer(t, text)
+			if to := resp.Header.Get("Location"); to != "" {
+				got = to
+			}
+			if got = fmt.Sprint(resp.StatusCode, " ", got); !strings.HasPrefix(got, c.want) || resp.StatusCode < 400 && resp.StatusCode != 200 && got != c.want {
+				t.Errorf("%q, want %q", got, c.want)
+			}
+			h := resp.Header
+			links := []string{"</own>", "</a.css>"}
+			if resp.StatusCode != 200 {
+				links = links[1:]
+			}
+			if !slices.Equal(h["X-Frame-Options"], []string{"DENY"}) || h["X-Powered-By"] != nil || !slices.Equal(h["Link"], links) || (h.Get("WWW-Authenticate") == `Basic realm="shop/staff", charset="UTF-8"`) != (resp.StatusCode == 401) {
+				t.Errorf("%v", h)
+			}
+		})
 	}
 }
 
@@ -157,7 +140,7 @@ func TestAccess(t *testing.T) {
 }
 
 // A slow hash is computed once for a password, however many clients send it. Other clients do not wait meanwhile.
-func TestGuardIsSlowOnce(t *testing.T) {
+func testGuardIsSlowOnce(t *testing.T, at arrangement) {
 	var checks atomic.Int32
 	slow, begun := make(chan struct{}), make(chan struct{}, 1)
 	g := NewGuard("x", map[string]string{"ann": "secret"}, func(hash, password string) bool {
@@ -166,7 +149,7 @@ func TestGuardIsSlowOnce(t *testing.T) {
 		<-slow
 		return hash == password
 	})
-	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Guard: g}}}, Route{Hosts: []string{"open.test"}, Site: &Site{App: "shop"}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Guard: g}}}, Route{Hosts: []string{"open.test"}, Site: &Site{App: "shop"}})
 	s.worker("w", hello)
 	const clients = 20
 	answers := make(chan string, clients)
@@ -197,9 +180,9 @@ func TestGuardIsSlowOnce(t *testing.T) {
 }
 
 // A connection that has shown a password once has to show it with each request, and another one is looked at anew.
-func TestPasswordOnAKeptConnection(t *testing.T) {
+func testPasswordOnAKeptConnection(t *testing.T, at arrangement) {
 	g := NewGuard("x", map[string]string{"ann": "secret", "bob": "word"}, func(hash, password string) bool { return hash == password })
-	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Guard: g}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Guard: g}}})
 	s.worker("w", hello)
 	for _, logins := range [][]string{{"ann:secret", "ann:secret", "ann:secret2"}, {"ann:secret", "ann:secret2", "", "bob:secret2", "ann:secret"}} { // what is checked for the first time ends its connection
 		ask, want, got := "", "", ""
@@ -244,30 +227,30 @@ func TestGuardIsBounded(t *testing.T) {
 }
 
 // Rules apply to upgrades too: access, the path that the worker sees, and the fields of the answer.
-func TestRulesOfUpgrades(t *testing.T) {
-	for _, between := range []bool{false, true} {
-		s := ruled(t, between, shopRules, echoes)
-		c, err := net.Dial("tcp", s.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		_ = c.SetDeadline(time.Now().Add(limit))
-		fmt.Fprintf(c, "GET /staff HTTP/1.1\r\nHost: shop.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n%s\r\n", basic("ann:secret"))
-		b := make([]byte, 4096)
-		n, err := c.Read(b)
-		if got := string(b[:n]); err != nil || !strings.HasPrefix(got, "HTTP/1.1 101 ") || !strings.Contains(got, "X-Frame-Options: DENY\r\n") {
-			t.Errorf("%q %v", got, err)
-		}
-		if got := s.ask("GET /staff HTTP/1.1\r\nHost: shop.test\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n"); !strings.HasPrefix(got, "HTTP/1.1 401 ") {
-			t.Errorf("without a password: %q", got)
-		}
+func testRulesOfUpgrades(t *testing.T, at arrangement) {
+	s := at.site(t, shopRules())
+	s.worker("w", echoes)
+	c, err := net.Dial("tcp", s.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(limit))
+	fmt.Fprintf(c, "GET /staff HTTP/1.1\r\nHost: shop.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n%s\r\n", basic("ann:secret"))
+	b := make([]byte, 4096)
+	n, err := c.Read(b)
+	if got := string(b[:n]); err != nil || !strings.HasPrefix(got, "HTTP/1.1 101 ") || !strings.Contains(got, "X-Frame-Options: DENY\r\n") {
+		t.Errorf("%q %v", got, err)
+	}
+	if got := s.ask("GET /staff HTTP/1.1\r\nHost: shop.test\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n"); !strings.HasPrefix(got, "HTTP/1.1 401 ") {
+		t.Errorf("without a password: %q", got)
 	}
 }
 
 // An app's own port has the same rules, whatever host is asked for.
-func TestRulesAtAnAppsOwnPort(t *testing.T) {
-	s := ruled(t, false, shopRules, tells)
+func testRulesAtAnAppsOwnPort(t *testing.T, at arrangement) {
+	s := at.site(t, shopRules())
+	s.worker("w", tells)
 	s.as.Store(&Arrival{App: "shop"})
 	for ask, want := range map[string]string{"/admin": "HTTP/1.1 403 ", "/old": "HTTP/1.1 301 ", "/staff": "HTTP/1.1 401 ", "/api/x": "GET /x host=10.0.0.1"} {
 		if got := s.ask("GET " + ask + " HTTP/1.1\r\nHost: 10.0.0.1\r\nConnection: close\r\n\r\n"); !strings.Contains(got, want) {
@@ -277,8 +260,9 @@ func TestRulesAtAnAppsOwnPort(t *testing.T) {
 }
 
 // A worker that does not see the beginning of its paths sends clients to where they find it all the same.
-func TestLocationsBehindAStrippedPath(t *testing.T) {
-	s := ruled(t, true, shopRules, func(w http.ResponseWriter, r *http.Request) {
+func testLocationsBehindAStrippedPath(t *testing.T, at arrangement) {
+	s := at.site(t, shopRules())
+	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", r.URL.Query().Get("to"))
 		w.WriteHeader(http.StatusFound)
 	})

@@ -17,8 +17,6 @@ import (
 	"time"
 
 	xhttp2 "golang.org/x/net/http2"
-
-	"meshnode/balancer"
 )
 
 // http2Client opens one HTTP/2 connection to the site.
@@ -63,9 +61,9 @@ func grpcCall(body io.Reader) *http.Request {
 }
 
 // grpcSite has a worker that echoes each call. It takes the call's status from metadata with an underscore.
-func grpcSite(t *testing.T, maxStreams int) (*site, *http.Server) {
+func (at arrangement) grpcSite(t *testing.T, maxStreams int) (*site, *http.Server) {
 	t.Helper()
-	s := newSite(t, "b", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Workers: GRPC}}})
+	s := at.edged(t, Edge{Workers: GRPC})
 	srv := &http.Server{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams}}
 	srv.Protocols.SetUnencryptedHTTP2(true)
 	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -83,17 +81,6 @@ func grpcSite(t *testing.T, maxStreams int) (*site, *http.Server) {
 	return s, srv
 }
 
-// frontOf returns a server without workers, which forwards to back.
-func frontOf(back *site) *site {
-	s := newSite(back.t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: back.e.table.Load().App("shop").Edge}})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.peers[back.name] = back
-	s.bal.SetLink(back.name, true)
-	s.bal.Picker("shop").SetReport(back.name, balancer.Report{Ready: 1}, time.Now().Add(time.Hour))
-	return s
-}
-
 func expectEcho(t *testing.T, to io.Writer, from io.Reader) {
 	t.Helper()
 	for _, text := range []string{"one", "two"} {
@@ -105,8 +92,8 @@ func expectEcho(t *testing.T, to io.Writer, from io.Reader) {
 	}
 }
 
-func TestStreamsKeepTheirBytes(t *testing.T) {
-	s := newSite(t, "a")
+func testStreamsKeepTheirBytes(t *testing.T, at arrangement) {
+	s := at.site(t)
 	s.worker("w1", hello)
 	conn := s.http2Client()
 	var all sync.WaitGroup
@@ -124,10 +111,10 @@ func TestStreamsKeepTheirBytes(t *testing.T) {
 }
 
 // One connection serves several names, and counts once at each site. A refusal ends only its stream.
-func TestConnectionReuse(t *testing.T) {
+func testConnectionReuse(t *testing.T, at arrangement) {
 	var counted atomic.Int64
 	enter := func(netip.Addr) func() { counted.Add(1); return func() {} }
-	s := newSite(t, "a", Route{Hosts: []string{"shop.test", "www.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}},
+	s := at.site(t, Route{Hosts: []string{"shop.test", "www.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}},
 		Route{Hosts: []string{"staff.test"}, Site: &Site{App: "staff", Edge: Edge{Clients: "a CA"}}},
 		Route{Hosts: []string{"own.test"}, Site: &Site{App: "own", Edge: Edge{Workers: TLS}}})
 	s.worker("w1", hello)
@@ -143,9 +130,9 @@ func TestConnectionReuse(t *testing.T) {
 	}
 }
 
-func TestWebSocketOnAStream(t *testing.T) {
-	back := newSite(t, "b")
-	back.worker("w1", func(w http.ResponseWriter, r *http.Request) {
+func testWebSocketOnAStream(t *testing.T, at arrangement) {
+	s := at.site(t)
+	s.worker("w1", func(w http.ResponseWriter, r *http.Request) {
 		c, rest, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)
@@ -157,27 +144,25 @@ func TestWebSocketOnAStream(t *testing.T) {
 		_, _ = io.Copy(c, rest)
 		fmt.Fprint(c, "bye")
 	})
-	for _, s := range []*site{frontOf(back), back} {
-		body, send := io.Pipe()
-		res, err := s.http2Client().RoundTrip(streamRequest("CONNECT", "shop.test", body, http.Header{":protocol": {"websocket"}}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.e.Drain()
-		expectEcho(t, send, res.Body)
-		send.Close()
-		if rest, err := io.ReadAll(res.Body); string(rest) != "bye" || err != nil {
-			t.Errorf("after the client's end: %q, %v", rest, err)
-		}
-		res.Body.Close()
+	body, send := io.Pipe()
+	res, err := s.http2Client().RoundTrip(streamRequest("CONNECT", "shop.test", body, http.Header{":protocol": {"websocket"}}))
+	if err != nil {
+		t.Fatal(err)
 	}
+	s.e.Drain()
+	expectEcho(t, send, res.Body)
+	send.Close()
+	if rest, err := io.ReadAll(res.Body); string(rest) != "bye" || err != nil {
+		t.Errorf("after the client's end: %q, %v", rest, err)
+	}
+	res.Body.Close()
 }
 
-// A call streams in both directions, also through a peer. When its worker dies, it ends with UNAVAILABLE.
-func TestGRPCStreams(t *testing.T) {
-	back, worker := grpcSite(t, 100)
+// A call streams in both directions. When its worker dies, it ends with UNAVAILABLE.
+func testGRPCStreams(t *testing.T, at arrangement) {
+	s, worker := at.grpcSite(t, 100)
 	defer worker.Close()
-	conn := frontOf(back).http2Client()
+	conn := s.http2Client()
 	large := strings.Repeat("0123456789", 300000)
 	if got := roundTrip(conn, grpcCall(strings.NewReader(large))); got != "200 "+large+" 0" {
 		t.Errorf("%d bytes: %.80q", len(got), got)
@@ -188,7 +173,7 @@ func TestGRPCStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	back.e.Retire("shop", "w1")
+	s.workerSide().e.Retire("shop", "w1")
 	expectEcho(t, send, res.Body)
 	worker.Close()
 	if _, err := io.ReadAll(res.Body); err != nil || res.Trailer.Get("Grpc-Status") != "14" {
@@ -197,8 +182,8 @@ func TestGRPCStreams(t *testing.T) {
 }
 
 // The first calls leave before the worker has named its limit on streams. The refused calls are sent again.
-func TestGRPCWorkerWithFewStreams(t *testing.T) {
-	s, _ := grpcSite(t, 2)
+func testGRPCWorkerWithFewStreams(t *testing.T, at arrangement) {
+	s, _ := at.grpcSite(t, 2)
 	conn := s.http2Client()
 	var all sync.WaitGroup
 	for range 40 {
@@ -212,8 +197,8 @@ func TestGRPCWorkerWithFewStreams(t *testing.T) {
 }
 
 // HTTP/1.1 clients forgive these answers. Passed on unchanged, they are protocol errors in HTTP/2.
-func TestSloppyAnswersOverHTTP2(t *testing.T) {
-	s := newSite(t, "a")
+func testSloppyAnswersOverHTTP2(t *testing.T, at arrangement) {
+	s := at.site(t)
 	answers := make(chan string, 1)
 	s.worker("w1", func(w http.ResponseWriter, _ *http.Request) {
 		if c, _, err := http.NewResponseController(w).Hijack(); err == nil {
@@ -238,21 +223,21 @@ func TestSloppyAnswersOverHTTP2(t *testing.T) {
 }
 
 // The answer names the key to change, where an app's protocol is not that of its workers.
-func TestWrongProtocolIsNamed(t *testing.T) {
-	forgotten, worker := grpcSite(t, 100)
+func testWrongProtocolIsNamed(t *testing.T, at arrangement) {
+	forgotten, worker := at.grpcSite(t, 100)
 	defer worker.Close()
-	forgotten.e.SetTable(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: forgotten.bal.Picker("shop")}}}))
-	mistaken := newSite(t, "b", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Workers: GRPC}}})
+	for _, s := range []*site{forgotten, forgotten.workerSide()} {
+		s.e.SetTable(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: s.bal.Picker("shop")}}}))
+	}
+	mistaken := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Workers: GRPC}}})
 	mistaken.worker("w1", hello)
-	for want, back := range map[string]*site{"needs protocol: grpc": forgotten, "needs protocol: http": mistaken} {
-		for _, s := range []*site{back, frontOf(back)} {
-			res, err := s.http2Client().RoundTrip(grpcCall(strings.NewReader("hello")))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if res.Body.Close(); !strings.Contains(res.Header.Get("Grpc-Message"), want) {
-				t.Errorf("%s: %v", want, res.Header)
-			}
+	for want, s := range map[string]*site{"needs protocol: grpc": forgotten, "needs protocol: http": mistaken} {
+		res, err := s.http2Client().RoundTrip(grpcCall(strings.NewReader("hello")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if res.Body.Close(); !strings.Contains(res.Header.Get("Grpc-Message"), want) {
+			t.Errorf("%s: %v", want, res.Header)
 		}
 	}
 }

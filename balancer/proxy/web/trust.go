@@ -19,6 +19,7 @@ type origin struct {
 	id     []byte         // of the request; nil = it gets one here
 	asked  []byte         // the port, where a proxy has named it
 	cert   string         // that the client has shown to the site, as RFC 9440 has it; empty = none was asked for
+	via    string         // see client.via
 }
 
 // port is the one that the client has asked, as its request names it.

@@ -8,10 +8,10 @@ import (
 )
 
 // A WebSocket counts against the limits of its site while it is open, and no longer.
-func TestClosedWebSocketFreesItsPlace(t *testing.T) {
+func testClosedWebSocketFreesItsPlace(t *testing.T, at arrangement) {
 	freed := make(chan struct{})
 	enter := func(netip.Addr) func() { return func() { close(freed) } }
-	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}})
 	s.worker("w", echoes)
 	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.addr)
 	if err != nil {

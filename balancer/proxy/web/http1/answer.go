@@ -7,7 +7,10 @@ type Answer struct {
 	Head
 	Status int
 	Reason []byte
-	Hint   int // Hint is for how many seconds the other side keeps the connection when nothing is asked; 0 = it does not say.
+	Hint   int  // Hint is for how many seconds the other side keeps the connection when nothing is asked; 0 = it does not say.
+	Dated  bool // Dated: it has a Date field.
+	// Promised is the length of the body that an answer without one stands for, such as that to HEAD; -1 = it names none.
+	Promised int64
 }
 
 // Interim reports whether the answer proper is still to come.
@@ -19,10 +22,10 @@ func (a *Answer) Read(b []byte, head bool) *Refusal {
 	first := bytes.IndexByte(b, '\n')
 	line := b[:first-1]
 	switch {
-	case len(line) < 12 || string(line[:7]) != "HTTP/1." || line[8] != ' ' || line[7] != '0' && line[7] != '1' || len(line) > 12 && line[12] != ' ' || !text(line):
+	case len(line) < 12 || string(line[:7]) != "HTTP/1." || line[8] != ' ' || line[7] < '0' || line[7] > '9' || len(line) > 12 && line[12] != ' ' || !text(line):
 		return &Refusal{Status: 502, Why: "the worker does not speak HTTP/1.1"}
 	}
-	a.Minor = line[7] - '0'
+	a.Minor = min(line[7]-'0', 1)
 	for _, c := range line[9:12] {
 		if c < '0' || c > '9' {
 			return &Refusal{Status: 502, Why: "the worker's answer has no status"}
@@ -36,15 +39,19 @@ func (a *Answer) Read(b []byte, head bool) *Refusal {
 		a.Reason = line[13:]
 	}
 	var why *Refusal
-	if a.Fields, why = fields(b[first+1:], a.Fields, MaxHead); why == nil {
-		why = a.frame()
+	bodiless := head || a.Status < 200 || a.Status == 204 || a.Status == 304
+	if a.Fields, why = fields(b[first+1:], a.Fields, MaxHead, true); why == nil {
+		why = a.frame(true, bodiless)
 	}
 	if why != nil {
 		return &Refusal{Status: 502, Why: "the worker's answer: " + why.Why}
 	}
 	a.hint()
-	switch {
-	case head || a.Status < 200 || a.Status == 204 || a.Status == 304:
+	switch a.Promised = -1; {
+	case bodiless:
+		if a.Body == Length && a.Status != 204 {
+			a.Promised = a.Size
+		}
 		a.Body = None
 	case a.Body == None:
 		a.Body, a.Ends = Close, true
@@ -69,10 +76,10 @@ func WithCR(b []byte) []byte {
 	}
 }
 
-// hint reads how long the worker keeps the connection.
+// hint reads how long the worker keeps the connection, and whether the answer has a date.
 func (a *Answer) hint() {
 	for _, f := range a.Fields {
-		if !Is(f.Name, "keep-alive") {
+		if a.Dated = a.Dated || Is(f.Name, "date"); !Is(f.Name, "keep-alive") {
 			continue
 		}
 		list(f.Value, func(word []byte) {

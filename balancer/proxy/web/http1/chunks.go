@@ -10,6 +10,9 @@ const (
 
 // Chunks reads a body that comes in chunks (RFC 9112, 7.1). The zero value is the beginning of one.
 type Chunks struct {
+	// Internal raises the limit on trailers to MaxInternal: they come from a worker or a peer.
+	Internal bool
+
 	left  int64 // of the present chunk
 	state chunkState
 	line  int    // bytes of the present line
@@ -21,7 +24,8 @@ type Chunks struct {
 type chunkState uint8
 
 const (
-	inSize chunkState = iota
+	inSize   chunkState = iota
+	inBlanks            // between the size and an extension
 	inExtension
 	inLineEnd // behind the CR of the line with the size
 	inData
@@ -72,9 +76,16 @@ func (c *Chunks) step(x byte) bool {
 			c.state = inExtension
 		case x == '\r':
 			c.state = inLineEnd
+		case x == ' ' || x == '\t':
+			c.state = inBlanks
 		default:
 			return false
 		}
+	case inBlanks:
+		if x == ';' {
+			c.state = inExtension
+		}
+		return (x == ';' || x == ' ' || x == '\t') && c.line <= maxChunkLine
 	case inExtension:
 		switch {
 		case x == '\r':
@@ -110,7 +121,7 @@ func (c *Chunks) trailers(b []byte) ([]byte, *Refusal) {
 		c.rest = append(c.rest, b[:i+1]...)
 		b = b[i+1:]
 		switch n := len(c.rest); {
-		case n > maxTrailers:
+		case n > maxTrailers && !c.Internal, n > MaxInternal:
 			return b, bad("too much behind the last chunk")
 		case n == 0 || c.rest[n-1] != '\n':
 			return b, nil
@@ -118,7 +129,7 @@ func (c *Chunks) trailers(b []byte) ([]byte, *Refusal) {
 			return b, bad("a line does not end with CR LF")
 		case n-c.from == 2:
 			c.state = chunksOver
-			_, why := fields(c.rest, nil, MaxFields)
+			_, why := c.fields()
 			return b, why
 		default:
 			c.from = n
@@ -129,11 +140,19 @@ func (c *Chunks) trailers(b []byte) ([]byte, *Refusal) {
 	}
 }
 
-// Trailers are the fields behind the last chunk, as lines, once the body is over. Those that would frame or route a message are left out (RFC 9110, 6.5.1).
-func (c *Chunks) Trailers() (out []byte) {
-	all, _ := fields(c.rest, nil, MaxFields)
+func (c *Chunks) fields() ([]Field, *Refusal) {
+	if c.Internal {
+		return fields(c.rest, nil, MaxInternal, true)
+	}
+	return fields(c.rest, nil, MaxFields, false)
+}
+
+// Trailers are the fields behind the last chunk, as lines, once the body is over. Those that would frame or route a message are left out (RFC 9110, 6.5.1),
+// and those that skip names; skip may be nil.
+func (c *Chunks) Trailers(skip func(name []byte) bool) (out []byte) {
+	all, _ := c.fields()
 	for _, f := range all {
-		if (&Head{}).own(f.Name) || Is(f.Name, "host") || Is(f.Name, "trailer") || Is(f.Name, "authorization") || Is(f.Name, "set-cookie") || Is(f.Name, "cookie") {
+		if (&Head{}).own(f.Name) || Is(f.Name, "host") || Is(f.Name, "trailer") || skip != nil && skip(f.Name) {
 			continue
 		}
 		out = appendField(out, f)

@@ -9,6 +9,8 @@ import (
 const (
 	MaxHead   = 64 << 10 // MaxHead is the largest head (bytes).
 	MaxFields = 100      // MaxFields is the largest number of fields of a request, and of what follows a body (count). An answer is our own worker's, and has as many as fit.
+	// MaxInternal limits the heads of peers, which add to a client's head, and the metadata of gRPC workers (bytes).
+	MaxInternal = 1 << 20
 )
 
 // Refusal is why a message is not passed on.
@@ -28,12 +30,15 @@ type Field struct{ Name, Value []byte }
 
 // End finds the end of the head that b begins with. line is where its last line began that was looked at, 0 at first: a head that comes in drips is not looked through
 // anew. n is the length of the head with its empty line; 0 means that it is not all there.
-func End(b []byte, line int) (n, next int, why *Refusal) {
+func End(b []byte, line int) (n, next int, why *Refusal) { return EndWithin(b, line, MaxHead) }
+
+// EndWithin is End for a head of at most limit bytes.
+func EndWithin(b []byte, line, limit int) (n, next int, why *Refusal) {
 	for {
 		i := bytes.IndexByte(b[line:], '\n')
 		if i < 0 {
-			if len(b) > MaxHead {
-				return 0, line, &Refusal{Status: 431, Why: "the head is too long"}
+			if len(b) > limit {
+				return 0, line, tooLong(line)
 			}
 			return 0, line, nil
 		}
@@ -44,33 +49,47 @@ func End(b []byte, line int) (n, next int, why *Refusal) {
 		if i == 1 && line > 0 {
 			return at + 1, 0, nil
 		}
-		if line = at + 1; line > MaxHead {
-			return 0, line, &Refusal{Status: 431, Why: "the head is too long"}
+		if at >= limit {
+			return 0, line, tooLong(line)
 		}
+		line = at + 1
 	}
 }
 
+// tooLong refuses a head whose limit is reached in the line that begins at an offset (RFC 9112, 3).
+func tooLong(line int) *Refusal {
+	if line == 0 {
+		return &Refusal{Status: 414, Why: "the first line is too long"}
+	}
+	return &Refusal{Status: 431, Why: "the head is too long"}
+}
+
 // fields reads the lines of a head behind the first one into to, which is used again; most is how many there may be.
-func fields(b []byte, to []Field, most int) ([]Field, *Refusal) {
+// In an answer, blanks before the colon are removed (RFC 9112, 5.1).
+func fields(b []byte, to []Field, most int, answer bool) ([]Field, *Refusal) {
 	to = to[:0]
 	for len(b) > 2 {
 		i := bytes.IndexByte(b, '\n')
 		line := b[:i-1]
 		b = b[i+1:]
 		colon := bytes.IndexByte(line, ':')
-		switch {
-		case colon < 0:
+		if colon < 0 {
 			return to, bad("a field without a colon")
-		case !token(line[:colon]): // also one that goes on from the line before, and a blank before the colon
-			return to, bad("the name of a field is none")
-		case len(to) == most:
+		}
+		name := line[:colon]
+		if !token(name) { // also one that goes on from the line before, and a blank before the colon
+			if name = bytes.TrimRight(name, " \t"); !answer || !token(name) {
+				return to, bad("the name of a field is none")
+			}
+		}
+		if len(to) == most {
 			return to, &Refusal{Status: 431, Why: "too many fields"}
 		}
 		value := trim(line[colon+1:])
 		if !text(value) {
 			return to, bad("a control character in a field")
 		}
-		to = append(to, Field{line[:colon], value})
+		to = append(to, Field{name, value})
 	}
 	return to, nil
 }
@@ -164,6 +183,20 @@ func length(value []byte) (int64, bool) {
 	return n, true
 }
 
+// sameLengths reads a list that repeats one Content-Length, as some middleware writes it (RFC 9110, 8.6).
+func sameLengths(value []byte) (n int64, ok bool) {
+	first, rest, _ := bytes.Cut(value, []byte{','})
+	n, ok = length(trim(first))
+	list(rest, func(one []byte) {
+		m, valid := length(one)
+		ok = ok && valid && m == n
+	})
+	return n, ok
+}
+
+// onlyWord reports whether a list has one element, which is lower in any case. Empty elements do not count (RFC 9110, 5.6.1.2).
+func onlyWord(value []byte, lower string) bool { return Is(bytes.Trim(value, ", \t"), lower) }
+
 // Framing is how the end of a body is known.
 type Framing uint8
 
@@ -187,8 +220,9 @@ type Head struct {
 	named []Field // the names that Connection holds: they are for this connection alone
 }
 
-// frame reads what the fields say of the body and the connection.
-func (h *Head) frame() *Refusal {
+// frame reads what the fields say of the body and the connection. An answer may repeat its length, and one without a body
+// may name two framings: neither can be read in two ways.
+func (h *Head) frame(answer, bodiless bool) *Refusal {
 	h.Body, h.Size, h.Switch, h.named = None, 0, nil, h.named[:0]
 	var sized, coded, keeps, upgrades bool
 	var to []byte
@@ -196,12 +230,15 @@ func (h *Head) frame() *Refusal {
 		switch {
 		case Is(f.Name, "content-length"):
 			n, ok := length(f.Value)
-			if !ok || sized {
+			if !ok && answer {
+				n, ok = sameLengths(f.Value)
+			}
+			if !ok || sized && (!answer || n != h.Size) {
 				return bad("the length of the body is not clear")
 			}
 			sized, h.Size = true, n
 		case Is(f.Name, "transfer-encoding"):
-			if coded || !Is(f.Value, "chunked") || h.Minor == 0 {
+			if coded || !onlyWord(f.Value, "chunked") || h.Minor == 0 {
 				return bad("a transfer coding other than chunked")
 			}
 			coded = true
@@ -223,18 +260,30 @@ func (h *Head) frame() *Refusal {
 		}
 	}
 	switch {
-	case sized && coded:
+	case sized && coded && !bodiless:
 		return bad("a body with a length and in chunks")
 	case coded:
 		h.Body = Chunked
 	case sized:
 		h.Body = Length
 	}
-	if upgrades && h.Minor > 0 {
+	if (upgrades || answer) && h.Minor > 0 {
 		h.Switch = to
 	}
 	h.Ends = h.Ends || h.Minor == 0 && !keeps
 	return nil
+}
+
+// OwnFields returns a test for the fields that Connection names, for use after the head's memory is gone. nil = it names none.
+func (h *Head) OwnFields() func(name []byte) bool {
+	if len(h.named) == 0 {
+		return nil
+	}
+	kept := new(Head)
+	for _, f := range h.named {
+		kept.named = append(kept.named, Field{Name: bytes.Clone(f.Name)})
+	}
+	return kept.own
 }
 
 // own reports whether a field is for this connection alone (RFC 9110, 7.6.1), or is written anew. What Connection names cannot take away what others rely on.

@@ -56,3 +56,17 @@ func endSegment(b []byte, start int) []byte {
 	}
 	return append(b, '/')
 }
+
+// Unescape appends a path with each %XX decoded that decodes accepts; nil accepts all. b may be the beginning of path.
+func Unescape(b, path []byte, decodes func(byte) bool) []byte {
+	for i := 0; i < len(path); i++ {
+		c := path[i]
+		if c == '%' && i+2 < len(path) && hex(path[i+1]) && hex(path[i+2]) {
+			if d := digit(path[i+1])<<4 | digit(path[i+2]); decodes == nil || decodes(d) {
+				c, i = d, i+2
+			}
+		}
+		b = append(b, c)
+	}
+	return b
+}

@@ -74,6 +74,7 @@ type Conn struct {
 	in     receiver
 	out    sender
 	budget budget
+	worker workerState // in the client's role
 }
 
 // sender is the sending direction of a connection.
@@ -82,7 +83,7 @@ type sender struct {
 	encoder       encoder
 	window        int64
 	initialWindow int64 // of streams
-	maxStreams    int
+	limits        PeerLimits
 	scheduled     bool // a call of Dispatch will flush buf
 }
 
@@ -109,28 +110,29 @@ func NewServer(loop *Shared, wire Transport, accept func(*Stream) relay.Handler)
 	return c
 }
 
-// NewClient starts the client's side. Until the server names its limit on streams, that of sibling applies: another
-// connection to the same server, or nil.
-func NewClient(loop *Shared, wire Transport, sibling *Conn) *Conn {
+// NewClient starts the client's side. The connections to one server share known, which applies until the server has named
+// its limits on this one.
+func NewClient(loop *Shared, wire Transport, known *PeerLimits) *Conn {
 	c := newConn(loop, wire)
-	if c.out.maxStreams = MaxStreams; sibling != nil {
-		c.out.maxStreams = max(sibling.out.maxStreams, 1)
-	}
+	c.worker.known, c.out.limits = known, PeerLimits{streams: cmp.Or(known.streams, MaxStreams), headerList: known.headerList}
 	loop.buffer(&c.out.buf).WriteString(Preface)
 	c.greet(appendSetting(nil, settingEnablePush, 0))
 	return c
 }
 
 func (c *Conn) greet(settings []byte) {
-	c.send(frame{kind: frameSettings, payload: appendSetting(settings, settingMaxHeaderList, http1.MaxHead)})
+	c.send(frame{kind: frameSettings, payload: appendSetting(settings, settingMaxHeaderList, uint32(c.maxHead()))})
 	c.sendNumber(frameWindowUpdate, 0, connWindow-defaultWindow)
 }
 
 func (c *Conn) isServer() bool { return c.accept != nil }
 
-// CanOpen reports whether a client's connection has room for another stream.
-func (c *Conn) CanOpen() bool {
-	return c.state == connOpen && len(c.streams) < c.out.maxStreams && c.lastID < maxInt31
+// maxHead limits the header lists that the peer sends. A worker's error details may be large.
+func (c *Conn) maxHead() int {
+	if c.isServer() {
+		return http1.MaxHead
+	}
+	return http1.MaxInternal
 }
 
 // Open starts a stream in the client's role. The caller writes its request before it opens the next stream.

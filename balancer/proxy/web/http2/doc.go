@@ -6,5 +6,6 @@
 // Files in reading order: conn.go (a connection's life), frame.go, receive.go (frames that arrive), headers.go (header
 // blocks become text), stream.go (a stream's life, and Read), send.go (text becomes frames), encoder.go,
 // limits.go (floods and
-// timeouts), window.go, length.go (requests without one), buffers.go, websocket.go, grpc.go.
+// timeouts), window.go, length.go (requests without one), buffers.go, websocket.go, grpc.go,
+// worker.go (which calls share a connection, and how they end).
 package http2

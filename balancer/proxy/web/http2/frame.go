@@ -46,16 +46,17 @@ const (
 
 // Error codes (RFC 9113, 7).
 const (
-	codeNoError         = 0
-	codeProtocol        = 1
-	codeInternal        = 2
-	codeFlowControl     = 3
-	codeStreamClosed    = 5
-	codeFrameSize       = 6
-	codeRefused         = 7
-	codeCancel          = 8
-	codeCompression     = 9
-	codeEnhanceYourCalm = 11
+	codeNoError            = 0
+	codeProtocol           = 1
+	codeInternal           = 2
+	codeFlowControl        = 3
+	codeStreamClosed       = 5
+	codeFrameSize          = 6
+	codeRefused            = 7
+	codeCancel             = 8
+	codeCompression        = 9
+	codeEnhanceYourCalm    = 11
+	codeInadequateSecurity = 12
 )
 
 type frame struct {

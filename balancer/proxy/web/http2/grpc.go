@@ -2,6 +2,7 @@ package http2
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 // Status codes of gRPC.
 const (
+	grpcCancelled         = "1"
 	grpcUnknown           = "2"
 	grpcDeadlineExceeded  = "4"
 	grpcPermissionDenied  = "7"
@@ -20,6 +22,8 @@ const (
 	grpcUnavailable       = "14"
 	grpcUnauthenticated   = "16"
 )
+
+const deadlinePassed = "the deadline has passed"
 
 // IsGRPC reports whether a content type is that of gRPC. It excludes gRPC-Web, which is ordinary HTTP.
 func IsGRPC(contentType string) bool {
@@ -79,7 +83,7 @@ func (s *Stream) expired() bool { return s.deadline != 0 && s.conn.loop.Now() >=
 // failCall ends a call with a status, after the messages that wait for a window.
 func (s *Stream) failCall(code, message string) {
 	if s.expired() { // a worker resets a call at its deadline
-		code, message = grpcDeadlineExceeded, "the deadline has passed"
+		code, message = grpcDeadlineExceeded, deadlinePassed
 	}
 	s.out.trailers = []hpack.HeaderField{{Name: "grpc-status", Value: code}, {Name: "grpc-message", Value: percentEncode(message)}}
 	if s.out.phase == phaseHead {
@@ -87,6 +91,37 @@ func (s *Stream) failCall(code, message string) {
 	}
 	s.sendBody(nil, true)
 	s.abandon()
+}
+
+// fitMetadata leaves out the largest fields until a call's last ones are within the client's limit. The client would
+// otherwise replace the status with an error of its own, or end its connection.
+func (c *Conn) fitMetadata(fields []hpack.HeaderField, reserved int) []hpack.HeaderField {
+	limit := c.out.limits.headerList
+	if limit == 0 || reserved+listSize(fields) <= limit {
+		return fields
+	}
+	room, dropped := limit-reserved, make(map[string]bool)
+	for _, f := range slices.SortedStableFunc(slices.Values(fields), func(a, b hpack.HeaderField) int { return rank(a) - rank(b) }) {
+		if room -= int(f.Size()); room < 0 && rank(f) > 0 {
+			dropped[f.Name] = true
+		}
+	}
+	return slices.DeleteFunc(fields, func(f hpack.HeaderField) bool { return dropped[f.Name] })
+}
+
+// rank is 0 for the fields that a call cannot do without, and else their size.
+func rank(f hpack.HeaderField) int {
+	if f.Name == "grpc-status" || f.Name == "content-type" {
+		return 0
+	}
+	return int(f.Size())
+}
+
+func listSize(fields []hpack.HeaderField) (size int) {
+	for _, f := range fields {
+		size += int(f.Size())
+	}
+	return size
 }
 
 // percentEncode escapes no more than gRPC demands, because the Node.js client does not decode characters such as %2F.

@@ -29,6 +29,7 @@ type decodedHead struct {
 	size      int    // as SETTINGS_MAX_HEADER_LIST_SIZE counts it
 	regular   bool   // a field without a colon has appeared
 	malformed bool
+	longPath  bool // the head became too large with its path
 }
 
 // decode decodes a block into c.loop.head. Refused blocks are decoded too, because they change the HPACK table.
@@ -64,7 +65,8 @@ func sizeUpdateLength(block []byte) int {
 func (c *Conn) addField(f hpack.HeaderField) {
 	h := &c.loop.head
 	switch h.size += int(f.Size()); {
-	case h.size > http1.MaxHead:
+	case h.size > c.maxHead():
+		h.longPath = f.Name == ":path"
 		c.in.decoder.SetEmitEnabled(false)
 	case !httpguts.ValidHeaderFieldValue(f.Value):
 		h.malformed = true
@@ -152,13 +154,22 @@ func appendLine[T string | []byte](b []byte, name string, value T) []byte {
 // validRequest applies the rules of RFC 9113, 8.3.1 and 8.5, and of RFC 8441, 4.
 func (h *decodedHead) validRequest() bool {
 	switch p := h.pseudo; {
-	case h.malformed, p.status != "", p.method == "", h.host != "" && p.authority != "" && !strings.EqualFold(h.host, p.authority):
+	case h.malformed, p.status != "", p.method == "", h.host != "" && p.authority != "" && !sameHost(h.host, p.authority, p.scheme):
 		return false
 	case p.method == "CONNECT" && p.protocol == "":
 		return p.scheme == "" && p.path == "" && p.authority != ""
 	default:
 		return (p.protocol == "" || p.method == "CONNECT") && p.scheme != "" && (strings.HasPrefix(p.path, "/") || p.path == "*")
 	}
+}
+
+// sameHost compares two authorities without the default port of their scheme (RFC 9113, 8.3.1).
+func sameHost(a, b, scheme string) bool {
+	port := ":80"
+	if scheme == "https" {
+		port = ":443"
+	}
+	return strings.EqualFold(strings.TrimSuffix(a, port), strings.TrimSuffix(b, port))
 }
 
 func (c *Conn) onHeaderBlock(f frame) {
@@ -177,14 +188,17 @@ func (c *Conn) onHeaderBlock(f frame) {
 		c.charge(costFrame + len(f.payload)>>10)
 	case s.in.phase == phaseEnded:
 		s.reject(codeStreamClosed)
-	case h.malformed || h.size > http1.MaxHead:
+	case h.size > c.maxHead():
+		s.endCall(grpcResourceExhausted, "the worker's metadata is larger than 1 MiB")
+		s.reject(codeProtocol)
+	case h.malformed:
 		s.reject(codeProtocol)
 	case s.in.phase == phaseHead:
 		s.receiveAnswer(h, last)
 	case !last || h.pseudo != pseudoFields{}:
 		s.reject(codeProtocol)
 	default:
-		s.in.trailers = bytes.Clone(h.lines)
+		s.in.trailers = bytes.Clone(h.withCookies())
 		s.receive(nil, true)
 	}
 }
@@ -202,12 +216,32 @@ func (c *Conn) onRequest(id uint32, last bool) {
 		c.charge(costTooLarge)
 		s.state, s.in.phase = streamDetached, phaseBody
 		s.receive(nil, last)
-		s.sendStatus("431")
+		s.refuseLargeRequest(h)
 	case !h.validRequest():
 		s.reject(codeProtocol)
 	default:
 		s.receiveRequest(h, last)
 	}
+}
+
+func (s *Stream) refuseLargeRequest(h *decodedHead) {
+	switch {
+	case h.grpc:
+		s.kind = kindGRPC
+		s.failCall(grpcResourceExhausted, "the metadata is larger than 64 KiB")
+	case h.longPath:
+		s.sendStatus("414")
+	default:
+		s.sendStatus("431")
+	}
+}
+
+// withCookies returns the lines of all fields but host and content-length.
+func (h *decodedHead) withCookies() []byte {
+	if len(h.cookies) > 0 {
+		h.lines, h.cookies = appendLine(h.lines, "cookie", h.cookies), h.cookies[:0]
+	}
+	return h.lines
 }
 
 func (s *Stream) receiveRequest(h *decodedHead, last bool) {
@@ -251,16 +285,21 @@ func (s *Stream) receiveAnswer(h *decodedHead, last bool) {
 	switch {
 	case status[0] == '1':
 		h.length = -1
+	case last && (s.kind == kindHead || status == "304"):
+		s.in.phase = phaseBody
 	case last:
 		s.in.phase, h.length = phaseBody, max(h.length, 0)
 	default: // only chunks can carry trailers
 		s.in.phase, s.in.chunked, s.in.left = phaseBody, true, h.length
 	}
+	if s.kind == kindGRPC && status[0] != '1' && !h.grpc { // trailers would make a part of such a body look like all of it
+		s.kind = kindPlain
+	}
 	if s.kind == kindHead || status == "304" { // the length describes a body that is not sent
 		s.in.left = -1
 	}
 	b := append(append(append(text.AvailableBuffer(), "HTTP/1.1 "...), status...), " \r\n"...)
-	text.Write(appendFraming(append(b, h.lines...), s.in.chunked, h.length))
+	text.Write(appendFraming(append(b, h.withCookies()...), s.in.chunked, h.length))
 	s.receive(nil, last)
 }
 

@@ -1,10 +1,6 @@
 package http2
 
-import (
-	"time"
-
-	"meshnode/balancer/proxy/web/http1"
-)
+import "time"
 
 // MaxStreams limits the open streams of one connection.
 const MaxStreams = 250
@@ -33,23 +29,25 @@ const (
 
 // Limits on memory, in bytes.
 const (
-	maxHeaderBlock = 2 * http1.MaxHead // a somewhat too large head still gets its 431
-	connWindow     = 1 << 30
-	firstGrowth    = 1 << 20
-	maxWindow      = 8 << 20
-	workerWindow   = 256 << 10 // workers are on this server
-	maxConnGrowth  = 16 << 20
-	maxLoopGrowth  = 256 << 20 // windows beyond firstGrowth may use half of it
-	maxLoopHeld    = 16 << 20  // beyond it, each connection may hold only fairHeld
-	fairHeld       = 256 << 10
+	connWindow    = 1 << 30
+	firstGrowth   = 1 << 20
+	maxWindow     = 8 << 20
+	workerWindow  = 256 << 10 // workers are on this server
+	maxConnGrowth = 16 << 20
+	maxLoopGrowth = 256 << 20 // windows beyond firstGrowth may use half of it
+	maxLoopHeld   = 16 << 20  // beyond it, each connection may hold only fairHeld
+	fairHeld      = 256 << 10
 )
 
 const (
-	headTimeout  = 10 * time.Second // for the greeting, and for a header block
-	stallGrace   = 10 * time.Second // after it, answers that wait for windows cost points
-	stallTimeout = 60 * time.Second
-	pingTimeout  = 2 * time.Second // between the two GOAWAY frames
-	resetDelay   = 200 * time.Millisecond
+	headTimeout   = 10 * time.Second // for the greeting, and for a header block
+	stallGrace    = 10 * time.Second // after it, answers that wait for windows cost points
+	stallTimeout  = 60 * time.Second
+	pingTimeout   = 2 * time.Second // between the two GOAWAY frames
+	resetDelay    = 200 * time.Millisecond
+	uploadGrace   = time.Second      // until the first byte of an upload that goes on after its answer
+	uploadPause   = 5 * time.Second  // between its bytes
+	uploadTimeout = 30 * time.Second // for all of it
 )
 
 // budget is what a connection has used of its limits.
@@ -60,6 +58,7 @@ type budget struct {
 	updatesOwed int64 // bytes of window updates that our DATA frames justify
 	grown, held int   // its share of the loop's figures
 	unsent      int   // bytes in the kernel at the last tick
+	hasCalls    bool  // it has carried gRPC, whose clients may stop reading for any time
 
 	ticked time.Duration
 	used   time.Duration // when its last stream ended
@@ -72,7 +71,7 @@ func (b *budget) sent(n int, now time.Duration) {
 	b.moved = now
 }
 
-// charge adds to a client's debt. Workers are not charged: one connection carries the calls of many clients.
+// charge adds to a client's debt. Workers are not charged.
 func (c *Conn) charge(points int) {
 	if !c.isServer() {
 		return
@@ -130,7 +129,9 @@ func (c *Conn) holdsTooMuch() bool {
 // Tick applies the time limits; call it twice a second. A connection without streams shuts down after idle.
 func (c *Conn) Tick(idle time.Duration) {
 	now, b := c.loop.Now(), &c.budget
-	c.charge(-int((now - b.ticked) * creditPerSecond / time.Second))
+	if !b.hasCalls || !c.wire.Full() { // else our answers to its PINGs would gather without end
+		c.charge(-int((now - b.ticked) * creditPerSecond / time.Second))
+	}
 	b.cancels = max(b.cancels-int((now-b.ticked)*cancelsPerSecond/time.Second), 0)
 	b.ticked = now
 	stalled := 0
@@ -156,7 +157,7 @@ func (c *Conn) Tick(idle time.Duration) {
 // checkProgress ends the connection of a client that takes nothing.
 func (c *Conn) checkProgress(now time.Duration, stalled int) {
 	b := &c.budget
-	if !c.isServer() || stalled == 0 && !c.wire.Full() && (c.state != connDraining || len(c.streams) > 0) {
+	if !c.isServer() || stalled == 0 && (b.hasCalls || !c.wire.Full() && (c.state != connDraining || len(c.streams) > 0)) {
 		b.moved = now
 		return
 	}
@@ -182,11 +183,11 @@ func (s *Stream) checkTime(now time.Duration) (stalled bool) {
 	case s.state == streamMeasuring:
 		s.measureBody()
 	case s.out.phase == phaseEnded && s.kind == kindTunnel && waited < stallGrace: // a reset would make its close unclean
-	case s.out.phase == phaseEnded && waited >= resetDelay: // the rest of the request is not needed
+	case s.out.phase == phaseEnded && s.uploadIsOver(now): // the rest of the request is not needed
 		s.reset(codeNoError)
 	case s.out.phase < phaseEnding && s.expired():
 		s.Close(true)
-	case s.out.held == nil || s.out.endless && s.state == streamAttached:
+	case s.out.held == nil || s.out.endless && (s.state == streamAttached || s.kind == kindGRPC):
 	case s.out.window <= 0 && waited >= stallTimeout:
 		s.reset(codeCancel)
 	default:

@@ -106,7 +106,7 @@ func newClient(t testing.TB) *peer {
 func newWorker(t testing.TB) *peer {
 	t.Helper()
 	p := newPeer(t)
-	p.conn = NewClient(p.loop, p, nil)
+	p.conn = NewClient(p.loop, p, new(PeerLimits))
 	p.conn.Dispatch()
 	p.fromConn.Next(len(Preface))
 	p.raw(frameSettings, 0, 0, "").frames()

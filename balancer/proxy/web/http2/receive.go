@@ -3,6 +3,7 @@ package http2
 import (
 	"bytes"
 	"encoding/binary"
+	"strconv"
 	"time"
 
 	"golang.org/x/net/http2/hpack"
@@ -143,6 +144,7 @@ func (c *Conn) onData(f frame) {
 	default:
 		s.in.window -= len(f.payload)
 		s.receive(data, last)
+		s.noteStall()
 	}
 }
 
@@ -170,8 +172,8 @@ func (c *Conn) onHeaders(f frame) {
 func (c *Conn) onContinuation(f frame) {
 	c.in.headers.payload = append(c.in.headers.payload, f.payload...)
 	switch whole := c.in.headers; {
-	case len(whole.payload) > maxHeaderBlock:
-		c.fail(codeEnhanceYourCalm, "header block larger than 128 KiB")
+	case len(whole.payload) > 2*c.maxHead(): // a somewhat too large head still gets its 431
+		c.fail(codeEnhanceYourCalm, "header block of twice the largest size")
 	case f.flags&flagEndHeaders != 0:
 		c.in.headers = frame{}
 		c.onHeaderBlock(whole)
@@ -183,10 +185,14 @@ func (c *Conn) onContinuation(f frame) {
 func (c *Conn) onReset(f frame) {
 	s := c.streams[f.stream]
 	c.charge(c.budget.resetCost(s != nil && c.loop.Now()-s.opened >= rapidReset))
-	if s != nil {
-		s.refused = binary.BigEndian.Uint32(f.payload) == codeRefused
-		s.terminate()
+	if s == nil {
+		return
 	}
+	code := binary.BigEndian.Uint32(f.payload)
+	if s.refused = code == codeRefused; !s.refused && !c.isServer() && !s.exceedsLimit() {
+		s.endCall(resetStatus(code), "the worker has reset the call with the HTTP/2 error "+strconv.Itoa(int(code)))
+	}
+	s.terminate()
 }
 
 func (c *Conn) onSettings(f frame) {
@@ -194,18 +200,27 @@ func (c *Conn) onSettings(f frame) {
 	if f.flags&flagAck != 0 {
 		return
 	}
-	c.in.greeted = true
+	if !c.in.greeted {
+		c.in.greeted, c.out.limits = true, PeerLimits{streams: MaxStreams}
+	}
 	for b := f.payload; len(b) > 0 && c.state != connClosed; b = b[6:] {
 		switch id, v := binary.BigEndian.Uint16(b), binary.BigEndian.Uint32(b[2:]); {
 		case (id == settingEnablePush || id == settingConnectProtocol) && v > 1, id == settingMaxFrameSize && (v < maxFrameSize || v >= 1<<24):
 			c.fail(codeProtocol, "invalid setting")
+		case id == settingEnablePush && v == 1 && !c.isServer():
+			c.fail(codeProtocol, "a server cannot enable push")
+		case id == settingMaxHeaderList:
+			c.out.limits.headerList = int(min(v, maxInt31))
 		case id == settingTableSize: // the table never grows again, so a block needs one size update at most
 			c.out.encoder.limitTable(v)
 		case id == settingMaxStreams:
-			c.out.maxStreams = int(min(v, MaxStreams))
+			c.out.limits.streams = int(min(v, MaxStreams))
 		case id == settingInitialWindow:
 			c.setInitialWindow(int64(v))
 		}
+	}
+	if c.worker.known != nil {
+		*c.worker.known = PeerLimits{max(c.out.limits.streams, 1), c.out.limits.headerList}
 	}
 	c.send(frame{kind: frameSettings, flags: flagAck})
 }

@@ -25,6 +25,7 @@ type outbound struct {
 	chunks   *http1.Chunks // nil unless Write gets the body in chunks
 	held     *bytes.Buffer // waits for a window
 	trailers []hpack.HeaderField
+	headSize int // of a request, as a header list
 	window   int64
 	moved    time.Duration
 }
@@ -57,7 +58,9 @@ func (s *Stream) Write(b []byte) error {
 			return why
 		}
 		if c.loop.scratch = data; last {
-			s.out.trailers = c.loop.parsed.appendFields(nil, s.out.chunks.Trailers())
+			if s.out.trailers = c.loop.parsed.appendFields(nil, s.out.chunks.Trailers(nil)); s.kind == kindGRPC {
+				s.out.trailers = c.fitMetadata(s.out.trailers, 0)
+			}
 		}
 		s.sendBody(data, last)
 	case s.out.left > 0:
@@ -83,7 +86,7 @@ func (s *Stream) parseHead(head []byte) (first []byte, fields []hpack.HeaderFiel
 		case "content-length":
 			s.out.left, _ = strconv.ParseInt(f.Value, 10, 64) // package http1 has checked it
 		case "transfer-encoding":
-			s.out.left, s.out.chunks = -1, new(http1.Chunks)
+			s.out.left, s.out.chunks = -1, &http1.Chunks{Internal: true}
 		}
 		return connectionSpecific(f.Name)
 	})
@@ -108,10 +111,23 @@ func (s *Stream) sendRequestHead(head []byte) {
 	path, _, _ := strings.Cut(rest, " ")
 	if method == "HEAD" {
 		s.kind = kindHead
+	} else if IsGRPC(valueOf(fields, "content-type")) {
+		s.kind, s.deadline = kindGRPC, deadline(s.conn.loop.Now(), valueOf(fields, "grpc-timeout"))
+	}
+	pseudo := [...]string{":method", method, ":scheme", "http", ":path", path, ":authority", cmp.Or(valueOf(fields, "host"), "localhost")}
+	fields = withoutField(fields, "host")
+	s.out.headSize = listSize(fields)
+	for _, text := range pseudo {
+		s.out.headSize += len(text) + fieldOverhead/2
+	}
+	if s.exceedsLimit() {
+		s.terminate() // the worker has not heard of the stream
+		return
 	}
 	s.out.phase, s.out.endless = phaseBody, true
-	s.conn.encode(":method", method, ":scheme", "http", ":path", path, ":authority", cmp.Or(valueOf(fields, "host"), "localhost"))
-	s.sendHeaders(withoutField(fields, "host"), s.out.left == 0)
+	s.conn.worker.alone = s.conn.isRisky(s.out.headSize)
+	s.conn.encode(pseudo[:]...)
+	s.sendHeaders(fields, s.out.left == 0)
 }
 
 func (s *Stream) sendAnswerHead(head, body []byte) {
@@ -121,12 +137,19 @@ func (s *Stream) sendAnswerHead(head, body []byte) {
 	case s.kind == kindHandshake && (status == "101" || status[0] == '2'):
 		s.answerHandshake(status, fields)
 		return
+	case s.kind == kindHandshake && status == "421":
+		// Chromium does not repeat a WebSocket after a 421. It repeats a refused one, on another connection if this one ends.
+		s.conn.Shutdown()
+		s.reset(codeRefused)
+		return
 	case status[0] == '1':
 	case s.kind == kindGRPC && !IsGRPC(valueOf(fields, "content-type")):
 		s.failCall(grpcCode(status), errorMessage(status, fields, body, s.out.left))
 		return
 	case s.kind == kindGRPC: // a length would forbid the trailers of failCall, and clients show it as metadata
 		s.out.phase, s.out.endless, fields = phaseBody, true, withoutField(fields, "content-length")
+		fields = s.conn.fitMetadata(fields, len(":status200")+fieldOverhead)
+		s.conn.budget.hasCalls = true
 	case s.kind == kindHead || status == "204" || status == "304":
 		s.out.phase, s.out.left = phaseBody, 0
 	default:
@@ -143,9 +166,11 @@ func (c *Conn) encode(pairs ...string) {
 	}
 }
 
-// sendStatus sends an answer without fields and body.
+// sendStatus sends an answer without a body.
 func (s *Stream) sendStatus(status string) {
-	s.conn.encode(":status", status)
+	if s.conn.encode(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
+		s.conn.encode("date", time.Now().UTC().Format(http1.DateLayout))
+	}
 	s.sendHeaders(nil, true)
 }
 

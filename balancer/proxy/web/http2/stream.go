@@ -72,6 +72,7 @@ type inbound struct {
 	chunked     bool          // Read frames the body in chunks, and has not returned the last chunk yet
 	needsLength bool          // the method expects a body, so an empty one has a Content-Length too (RFC 9110, 8.6)
 	fixed       bool          // the window does not grow
+	stalled     bool          // it counts in workerState.stalled
 	text        *bytes.Buffer // comes before body
 	body        *bytes.Buffer
 	trailers    []byte
@@ -79,6 +80,7 @@ type inbound struct {
 	window      int   // bytes that the peer may still send
 	size        int   // of the whole window
 	updated     time.Duration
+	discarded   time.Duration // when bytes last came that the handler no longer wants
 }
 
 func (c *Conn) newStream(id uint32) *Stream {
@@ -99,7 +101,10 @@ func (s *Stream) receive(data []byte, last bool) {
 		}
 	}
 	switch {
-	case len(data) == 0 || s.state == streamDetached:
+	case len(data) == 0:
+	case s.state == streamDetached:
+		s.in.discarded = s.conn.loop.Now()
+		s.discardBody()
 	case s.in.size >= firstGrowth:
 		s.conn.loop.largeBuffer(&s.in.body).Write(data)
 	default:
@@ -177,6 +182,7 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 		b = loop.take(b, &in.text, len(buf)-len(b))
 	}
 	in.updateWindow(s.conn, s.id)
+	s.noteStall()
 	switch {
 	case len(b) > 0:
 		return b, nil
@@ -230,6 +236,7 @@ func (s *Stream) detach(why relay.Cause) {
 	s.conn.loop.release(&s.in.text)
 	s.conn.loop.release(&s.in.body)
 	s.in.resize(s.conn, defaultWindow)
+	s.discardBody()
 	if h != nil {
 		h.Gone(why)
 	}
@@ -248,12 +255,14 @@ func (s *Stream) refuse() {
 
 // reject resets a stream for the peer's fault. That costs as much as the peer's own reset (CVE-2025-8671).
 func (s *Stream) reject(code uint32) {
+	s.endCall(grpcInternal, "the worker's answer breaks the rules of HTTP/2")
 	s.reset(code)
 	s.conn.charge(costReset)
 }
 
 func (s *Stream) reset(code uint32) {
 	s.conn.sendNumber(frameReset, s.id, code)
+	s.conn.worker.cancelled = true
 	if s.in.phase != phaseEnded {
 		s.conn.in.inFlight = min(s.conn.in.inFlight+s.in.window, 2*maxConnGrowth)
 	}
@@ -262,6 +271,9 @@ func (s *Stream) reset(code uint32) {
 
 // terminate ends a stream that was reset. A worker's complete answer stays readable (RFC 9113, 8.1).
 func (s *Stream) terminate() {
+	if s.in.phase == phaseHead && s.exceedsLimit() {
+		s.refuseHead()
+	}
 	if s.conn.isServer() || s.in.phase != phaseEnded {
 		s.state = max(s.state, streamFailed)
 	}
@@ -279,6 +291,7 @@ func (s *Stream) remove() {
 	c := s.conn
 	delete(c.streams, s.id)
 	c.budget.setStarved(s, false)
+	s.noteStall()
 	if s.out.held != nil {
 		c.hold(-s.out.held.Len())
 		c.loop.release(&s.out.held)

@@ -127,7 +127,7 @@ func TestClientRole(t *testing.T) {
 	p := newWorker(t).call(request).expect(":method=POST|:scheme=http|:path=/m|:authority=a|te=trailers; DATA hi")
 	p.begin(1, ":status=200").raw(frameData, 0, 1, "ho").whole(1, "grpc-status=0").raw(frameReset, 0, 1, number(codeNoError))
 	p.expectText("HTTP/1.1 200 \ntransfer-encoding: chunked\n\n2\nho\n0\ngrpc-status: 0\n\n")
-	if p.call(request).call(request).call(request).set(settingMaxStreams, 3).deliver().conn.CanOpen() {
+	if p.call(request).call(request).call(request).set(settingMaxStreams, 3).deliver().conn.Fits(nil) {
 		t.Error("the worker's limit on streams is ignored")
 	}
 	p.raw(frameReset, 0, 3, number(codeRefused)).raw(frameGoAway, 0, 0, number(5)+number(0)).deliver()

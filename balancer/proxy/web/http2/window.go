@@ -15,6 +15,32 @@ func (in *inbound) updateWindow(c *Conn, id uint32) {
 	in.window, in.updated = in.size-unread, now
 }
 
+// discardBody lets a client finish an upload whose answer is complete. Java and httpx read the answer only then. The window is
+// large because the bytes are not kept.
+func (s *Stream) discardBody() {
+	in := &s.in
+	if in.window >= defaultWindow/2 || in.phase != phaseBody || !s.conn.isServer() || s.conn.streams[s.id] == nil || !s.finishesUpload() {
+		return
+	}
+	s.conn.sendNumber(frameWindowUpdate, s.id, uint32(maxWindow-in.window))
+	in.window = maxWindow
+}
+
+// finishesUpload reports whether a client may send on after the end of its answer. A gRPC call ends with its status.
+func (s *Stream) finishesUpload() bool { return s.kind == kindPlain && s.conn.state == connOpen }
+
+// uploadIsOver reports whether a client has had its time to finish an upload since the answer has ended, as in HTTP/1.1.
+func (s *Stream) uploadIsOver(now time.Duration) bool {
+	switch waited := now - s.out.moved; {
+	case !s.finishesUpload():
+		return waited >= resetDelay
+	case s.in.discarded == 0:
+		return waited >= uploadGrace
+	default:
+		return waited >= uploadTimeout || now-max(s.in.discarded, s.out.moved) >= uploadPause
+	}
+}
+
 func (in *inbound) unread() int {
 	if in.body == nil {
 		return 0

@@ -1,0 +1,68 @@
+package web
+
+import (
+	"bytes"
+	"net/netip"
+
+	"meshnode/balancer/proxy/nonblock"
+	"meshnode/balancer/proxy/web/http1"
+)
+
+// requestInfo are what is to be known of a request beyond its bytes.
+type requestInfo struct {
+	client   netip.AddrPort
+	minor    byte
+	headOnly bool // its head alone is asked for
+	ends     bool // the client's connection ends with it
+	safe     bool // it may be sent twice
+	upgrades bool // the connection is to change its protocol
+	holds    bool // a peer holds the body back until there is a worker
+	trailers bool // fields behind a body in chunks are taken
+	gzip     bool // a compressed answer is taken
+	weakTags bool // the client asks whether a compressed answer is still valid
+	repeats  int  // how often it was given to another target though the one before may have read it (count)
+	sticky   stickiness
+	local    netip.AddrPort // that the client has connected to, if the workers are told of it
+	port     int            // of the worker; 0 = the usual one
+	rules    *Rules         // nil = there are none, or the peer before this node has applied them
+}
+
+// describe notes what has to be known of a request when its head is gone.
+func (x *exchange) describe(r *http1.Request, m *routing) {
+	c, fromPeer := x.c, x.c.arrival.Peer != ""
+	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrades: r.Switch != nil,
+		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site)}
+	grpc := x.hasGRPCWorkers()
+	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
+	if m.site.Cookie {
+		x.about.sticky = c.stickinessOf(r, m)
+	}
+	if m.site.SendsProxy {
+		x.about.local = c.localAddress(r)
+	}
+	if !fromPeer {
+		x.about.gzip = m.site.Compress && r.Minor > 0 && takesGzip(r)
+		x.about.weakTags = x.about.gzip && bytes.Contains(field(&r.Head, "if-none-match"), []byte(`W/"`))
+		if m.site.Log != nil {
+			x.record.line, x.record.begun = m.open(x.record.line[:0], r), c.s.now()
+		}
+	}
+	r.Underscores = grpc || fromPeer // the site's own request_headers may have them
+	x.request.begin(&r.Head, r.Body, true)
+	if r.Body == http1.Chunked && !fromPeer {
+		x.request.skipTrailers(isForgedTrailer)
+	}
+	x.request.moved, x.request.grpc = c.s.now(), x.about.trailers && isCall(r)
+}
+
+// localAddress is the address that the client of a request has connected to.
+func (c *client) localAddress(r *http1.Request) netip.AddrPort {
+	switch {
+	case c.arrival.Peer != "":
+		local, _ := netip.ParseAddrPort(string(field(&r.Head, fieldLocal))) // an older server names none
+		return local
+	case c.arrival.Local.IsValid():
+		return c.arrival.Local
+	}
+	return nonblock.Local(c.arrival.Side.FD)
+}

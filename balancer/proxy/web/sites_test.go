@@ -1,0 +1,122 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+	"time"
+
+	"meshnode/balancer"
+)
+
+// arrangement is where the workers of a test run: on the server that accepts the client, or on another one.
+type arrangement string
+
+const (
+	local  arrangement = "local"
+	remote arrangement = "remote"
+)
+
+// siteTests must give the same results in both arrangements.
+var siteTests = map[string]func(*testing.T, arrangement){
+	"AnswerBeforeTheBodyIsRead":           testAnswerBeforeTheBodyIsRead,
+	"AnswerIsReadBehindTheBody":           testAnswerIsReadBehindTheBody,
+	"AnswersInPieces":                     testAnswersInPieces,
+	"AnswersWithoutCR":                    testAnswersWithoutCR,
+	"ChallengesReachOnlyFiles":            testChallengesReachOnlyFiles,
+	"ClientCertificates":                  testClientCertificates,
+	"ClientsShareNoWorkerConnection":      testClientsShareNoWorkerConnection,
+	"ClientsThatLeave":                    testClientsThatLeave,
+	"ClosedWebSocketFreesItsPlace":        testClosedWebSocketFreesItsPlace,
+	"Compress":                            testCompress,
+	"ConnectionReuse":                     testConnectionReuse,
+	"CookieFollowsTheClient":              testCookieFollowsTheClient,
+	"Cookies":                             testCookies,
+	"CookiesOfSeveralApps":                testCookiesOfSeveralApps,
+	"EarlyHintsNeedHTTP2":                 testEarlyHintsNeedHTTP2,
+	"GRPCStreams":                         testGRPCStreams,
+	"GRPCWorkerWithFewStreams":            testGRPCWorkerWithFewStreams,
+	"GuardIsSlowOnce":                     testGuardIsSlowOnce,
+	"GuardsOfPagesHoldWithoutTheirEnding": testGuardsOfPagesHoldWithoutTheirEnding,
+	"LargeBodies":                         testLargeBodies,
+	"LargeMetadataAffectsOnlyItsCall":     testLargeMetadataAffectsOnlyItsCall,
+	"LargestHeadsAreServed":               testLargestHeadsAreServed,
+	"Limit":                               testLimit,
+	"LocationsBehindAStrippedPath":        testLocationsBehindAStrippedPath,
+	"LogHasTheStatusOfACall":              testLogHasTheStatusOfACall,
+	"Maintenance":                         testMaintenance,
+	"NoPathPassesAGuard":                  testNoPathPassesAGuard,
+	"OtherPortOfAGRPCAppSpeaksHTTP1":      testOtherPortOfAGRPCAppSpeaksHTTP1,
+	"OwnErrorsGetTheSitesPage":            testOwnErrorsGetTheSitesPage,
+	"PasswordOnAKeptConnection":           testPasswordOnAKeptConnection,
+	"PathsInAnyForm":                      testPathsInAnyForm,
+	"RefusedUploadMayFinish":              testRefusedUploadMayFinish,
+	"ReloadEndsOnlyTheWorkersConnection":  testReloadEndsOnlyTheWorkersConnection,
+	"Requests":                            testRequests,
+	"RequestsThatEndWorkers":              testRequestsThatEndWorkers,
+	"Rules":                               testRules,
+	"RulesAtAnAppsOwnPort":                testRulesAtAnAppsOwnPort,
+	"RulesOfUpgrades":                     testRulesOfUpgrades,
+	"SiteAddsFieldsWithUnderscores":       testSiteAddsFieldsWithUnderscores,
+	"SloppyAnswersOverHTTP2":              testSloppyAnswersOverHTTP2,
+	"SmallAnswersAreWhole":                testSmallAnswersAreWhole,
+	"StatusOfACallIsKept":                 testStatusOfACallIsKept,
+	"StreamsKeepTheirBytes":               testStreamsKeepTheirBytes,
+	"TrailersCannotForgeFields":           testTrailersCannotForgeFields,
+	"TrustedProxies":                      testTrustedProxies,
+	"UnusualPathsAreServed":               testUnusualPathsAreServed,
+	"Upgrade":                             testUpgrade,
+	"UpgradesCarryNoRequests":             testUpgradesCarryNoRequests,
+	"VaryIsNamedOnce":                     testVaryIsNamedOnce,
+	"WebSocketOnAStream":                  testWebSocketOnAStream,
+	"WorkersGetAProxyHeader":              testWorkersGetAProxyHeader,
+	"WorkersReadTheSame":                  testWorkersReadTheSame,
+	"WorkersThatEnd":                      testWorkersThatEnd,
+	"WorkersThatTakeNothing":              testWorkersThatTakeNothing,
+	"WrongProtocolIsNamed":                testWrongProtocolIsNamed,
+}
+
+func TestSites(t *testing.T) {
+	for name, test := range siteTests {
+		for _, at := range []arrangement{local, remote} {
+			t.Run(name+"/"+string(at), func(t *testing.T) { test(t, at) })
+		}
+	}
+}
+
+// site returns the server that clients connect to. Its methods start workers in the right place.
+func (at arrangement) site(t *testing.T, routes ...Route) *site {
+	t.Helper()
+	if at == local {
+		return newSite(t, "a", routes...)
+	}
+	copies := slices.Clone(routes)
+	for i, r := range copies {
+		site := *r.Site
+		copies[i].Site, copies[i].Parts, copies[i].Named = &site, copyParts(r.Parts), copyParts(r.Named)
+	}
+	back := newSite(t, "b", copies...)
+	front := newSite(t, "a", routes...)
+	front.mu.Lock()
+	defer front.mu.Unlock()
+	front.back, front.peers["b"] = back, back
+	front.bal.SetLink("b", true)
+	front.bal.Picker("shop").SetReport("b", balancer.Report{Ready: 1}, time.Now().Add(time.Hour))
+	return front
+}
+
+func copyParts(parts []Part) (out []Part) {
+	for _, p := range parts {
+		site := *p.Site
+		out = append(out, Part{p.Path, &site, copyParts(p.Named)})
+	}
+	return out
+}
+
+// workerSide is the server that has the workers.
+func (s *site) workerSide() *site { return cmp.Or(s.back, s) }
+
+func (s *site) setSecrets(keys ...[]byte) {
+	s.secrets.Store(&keys)
+	s.workerSide().secrets.Store(&keys)
+}
