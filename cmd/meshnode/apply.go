@@ -75,16 +75,14 @@ func (f *changeFlags) apply(ctx context.Context, c *console, file *fileFlags, lo
 		}
 		have, err := existing(ctx, client, apps)
 		if err == nil {
-			err = warnOfJobs(ctx, c, client, apps, "total: 1 in the file")
+			err = errors.Join(refuseDeployed(apps, have), refuseElsewhere(apps, have, file.guessed()), remember(apps, have, ch.flags))
 		}
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(refuseDeployed(apps, have), refuseElsewhere(apps, have, file.guessed()), remember(apps, have, ch.flags)); err != nil {
+		if err := warnOfApps(ctx, c, client, apps, appOrigin{fromFile: true}); err != nil {
 			return err
 		}
-		warnOfExposures(c, apps)
-		lookAhead(ctx, c, client, apps)
 		names := make([]string, len(apps))
 		want := make(map[string]spec.App, len(apps))
 		for i, app := range apps {

@@ -91,7 +91,9 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			return err
 		}
 		made.Project = p.name()
-		warnOfExposures(c, p.apps)
+		if err := warnOfApps(ctx, c, client, p.apps, appOrigin{fromFile: p.file != "", deployed: true}); err != nil {
+			return err
+		}
 		names, want := make([]string, len(p.apps)), make(map[string]spec.App, len(p.apps))
 		for i, app := range p.apps {
 			c.warnOfStandalone(app)

@@ -84,6 +84,7 @@ type rescue struct {
 	recovery  api.Recovery
 	recovered []api.Recovery // one per look, the last one again and again
 	checks    []api.Check
+	findings  []api.Look
 }
 
 func (f *fakeNode) snapshotted(context.Context, api.Request, api.None) (api.Snapshot, error) {
@@ -334,6 +335,7 @@ func (f *fakeNode) routes() []api.Route {
 		api.OpStatus.By(f.statusNow), api.OpWorkers.By(f.workersOf), api.OpExplain.By(f.explain), api.OpDescribe.By(f.describe), api.OpProgress.By(f.progressOf), api.OpLogs.By(f.logs),
 		api.OpLeave.By(f.leave), api.OpForceLeave.By(f.forceLeave), api.OpSet.By(f.set), api.OpTend.By(f.tend), api.OpReleases.By(f.releasesOf), api.OpRollback.By(f.rollback),
 		api.OpStart.By(f.start), api.OpReload.By(f.reload), api.OpStop.By(f.stop), api.OpDelete.By(f.delete), api.OpScale.By(f.scale), api.OpKept.By(f.kept),
+		api.OpLook.By(f.look),
 		api.OpMissingChunks.By(func(context.Context, api.Request, api.ChunkNames) (api.ChunkNames, error) {
 			return api.ChunkNames{}, nil
 		}),

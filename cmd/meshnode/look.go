@@ -11,23 +11,33 @@ import (
 )
 
 // lookAhead warns of servers on which an app could not start, before it is started anywhere. Where its files lie on one server alone, deploy brings them to all.
-func lookAhead(ctx context.Context, c *console, client *api.Client, apps []spec.App) {
+func lookAhead(ctx context.Context, c *console, client *api.Client, apps []spec.App, deployed bool) {
+	remedy := "To bring its files to every server: meshnode deploy"
+	if deployed {
+		remedy = "Install the program there"
+	}
 	for _, app := range apps {
 		if app.Stopped || !app.Bundle.IsZero() {
 			continue
+		}
+		if deployed { // its files are not on the servers yet, so only a program of their PATH can be looked for
+			if len(app.Command) == 0 || strings.Contains(app.Command[0], "/") {
+				continue
+			}
+			app.Dir, app.Command = "/", app.Command[:1]
 		}
 		all, err := api.Ask(ctx, client, api.OpLook, api.LookRequest{App: app})
 		if err != nil {
 			return // an older release cannot say
 		}
-		for _, line := range ahead(app.Name, all) {
+		for _, line := range ahead(app.Name, all, remedy) {
 			c.say("warning: %s", line)
 		}
 	}
 }
 
 // ahead says what servers have found. What is wrong everywhere is no matter of where files lie, and the start tells.
-func ahead(app string, all []api.Look) (out []string) {
+func ahead(app string, all []api.Look, remedy string) (out []string) {
 	var without, versions []string
 	why, majors := "", make(map[string]bool)
 	for _, l := range all {
@@ -40,7 +50,7 @@ func ahead(app string, all []api.Look) (out []string) {
 		}
 	}
 	if len(without) > 0 && len(without) < len(all) {
-		out = append(out, fmt.Sprintf("%s cannot start on %s: %s. To bring its files to every server: meshnode deploy", app, strings.Join(without, ", "), why))
+		out = append(out, fmt.Sprintf("%s cannot start on %s: %s. %s", app, strings.Join(without, ", "), why, remedy))
 	}
 	if len(majors) > 1 {
 		out = append(out, fmt.Sprintf("%s runs with different releases of Node.js: %s. Modules that were built for one may not load with the other", app, strings.Join(versions, ", ")))

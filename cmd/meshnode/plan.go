@@ -69,7 +69,7 @@ func (t *target) plan(ctx context.Context, c *console, client *api.Client, apps 
 		err = errors.Join(refuseDeployed(apps, have), remember(apps, have, nil))
 	}
 	if err == nil {
-		err = warnOfJobs(ctx, c, client, apps, "total: 1 in the file")
+		err = warnOfApps(ctx, c, client, apps, appOrigin{fromFile: true})
 	}
 	if err != nil {
 		return err
@@ -80,7 +80,6 @@ func (t *target) plan(ctx context.Context, c *console, client *api.Client, apps 
 			return err
 		}
 	}
-	warnOfExposures(c, apps)
 	var plan []planned
 	changes := false
 	for _, app := range apps {

@@ -289,11 +289,9 @@ func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Clien
 		}
 		names, apps[app.Name] = append(names, app.Name), app
 	}
-	if err := warnOfJobs(ctx, c, client, slices.Collect(maps.Values(apps)), "-total 1"); err != nil {
+	if err := warnOfApps(ctx, c, client, slices.Collect(maps.Values(apps)), appOrigin{}); err != nil {
 		return err
 	}
-	warnOfExposures(c, slices.Collect(maps.Values(apps)))
-	lookAhead(ctx, c, client, slices.Collect(maps.Values(apps)))
 	return f.run(ctx, c, client, names, change{
 		done: running,
 		do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
