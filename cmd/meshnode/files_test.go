@@ -278,10 +278,9 @@ func TestFileMistakes(t *testing.T) {
 		"start server.js -only x":            "-only needs an app file, like ecosystem.config.js",
 		"reload api -env production":         "-env needs an app file, like ecosystem.config.js",
 		"stop api -only x":                   "-only needs an app file, like ecosystem.config.js",
-		"start server.js -log-type xml":      "-log-type: there is no \"xml\"; use one of raw, json",
 		"start server.js -cron-restart x":    "-cron-restart: expected 5 to 6 fields, found 1: [x]",
 		"start server.js -stop-signal KILL":  "-stop-signal: \"KILL\" cannot be; use one of SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2",
-		"start server.js -max-restarts 0":    "-max-restarts: \"0\" is no number from 1",
+		"start server.js -max-restarts -1":   "-max-restarts: \"-1\" is no number from 1",
 		"start server.js -stop-exit-codes x": "-stop-exit-codes: \"x\" is no exit code",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help "+strings.Fields(line)[0]+"\n")

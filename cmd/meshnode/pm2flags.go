@@ -85,6 +85,24 @@ func declareLessOutput(fs *flag.FlagSet) {
 	}
 }
 
+// fillOptionalValues gives an empty value to the flags that PM2 also takes without one. They would swallow the next flag otherwise.
+func fillOptionalValues(fs *flag.FlagSet, args []string) []string {
+	if fs.Lookup("filter-env") == nil {
+		return args
+	}
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if arg == "--" {
+			break
+		}
+		last := i+1 == len(args) || len(args[i+1]) > 1 && args[i+1][0] == '-'
+		if last && slices.Contains([]string{"-l", "-log", "--log", "-filter-env", "--filter-env"}, arg) {
+			args[i] += "="
+		}
+	}
+	return args
+}
+
 // tellPM2 says which of them were given, and what to use.
 func tellPM2(c *console, fs *flag.FlagSet) {
 	fs.Visit(func(given *flag.Flag) {

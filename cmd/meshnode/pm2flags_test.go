@@ -102,3 +102,17 @@ func TestFlagsForLessOutput(t *testing.T) {
 	}
 	offline(t).expect(t, "-s", exitFailed, "", "meshnode: there is no flag -s\nsee: meshnode help\n")
 }
+
+func TestFlagsOfPM2WithoutTheirValue(t *testing.T) {
+	for _, line := range []string{"--log --time", "--time -l", "--filter-env --time", "--time --log -- x"} {
+		f := &fakeNode{}
+		term := online(t, f)
+		files(t, term)
+		if code := term.run(t, "start server.js "+line); code != exitDone {
+			t.Fatalf("%s: exit code %d, %s", line, code, term.errs)
+		}
+		if a := f.started[0].App; a.Logs.DateFormat == "" || a.Logs.Both != "" || len(a.Process.FilterEnv) > 0 {
+			t.Errorf("%s: %+v", line, a)
+		}
+	}
+}

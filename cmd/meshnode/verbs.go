@@ -78,7 +78,7 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet(v.name, flag.ContinueOnError)
 	act := v.declare(fs)
 	declareLessOutput(fs)
-	positional, after, err := config.ParseArgs(fs, args[1:])
+	positional, after, err := config.ParseArgs(fs, fillOptionalValues(fs, args[1:]))
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return c.helpOn(v)

@@ -17,6 +17,7 @@ import (
 type spoken struct {
 	typed  []typedFlag          // typed are its flags, in their order.
 	also   []func(*Flags) error // also is what a verb has said beside them.
+	notes  []Warning            // notes are the warnings about values that were read as PM2 reads them.
 	before *spec.App            // before is the app that they change; nil = they make a new one.
 }
 
@@ -26,12 +27,22 @@ type typedFlag struct{ name, word string }
 // noted is the value of a flag that keeps what was typed.
 type noted struct {
 	flag.Value
-	name string
-	to   *[]typedFlag
+	name    string
+	to      *spoken
+	convert conversion // nil for a flag that PM2 does not have
 }
 
 func (n *noted) Set(word string) error {
-	*n.to = append(*n.to, typedFlag{n.name, word})
+	if n.convert != nil && word != "" && !n.IsBoolFlag() {
+		v, warning := n.convert(value{kind: text, word: word})
+		if warning != "" {
+			n.to.notes = append(n.to.notes, Warning("-"+n.name+": "+warning))
+		}
+		if word = v.word; v.kind == list {
+			word = v.jsString()
+		}
+	}
+	n.to.typed = append(n.to.typed, typedFlag{n.name, word})
 	return n.Value.Set(word)
 }
 

@@ -3,7 +3,6 @@ package appfile
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,22 +124,11 @@ func (d *draft) countWorkers() (err error) {
 		d.app.Workers = 1
 		return nil
 	}
-	if d.pm2 {
-		d.instances = whole(d.instances)
-	}
 	d.app.Workers, err = workers(d.instances, d.file.Cores)
 	if strings.HasPrefix(d.instances, "-") && d.app.Workers > 0 {
 		d.warnOnce(fmt.Sprintf("instances: %s is %d on this server, and so it is %d on every server", d.instances, d.app.Workers, d.app.Workers))
 	}
 	return err
-}
-
-// whole leaves the fraction of a number out, as PM2 does: files take the half of all cores, which may be an odd number.
-func whole(word string) string {
-	if f, err := strconv.ParseFloat(word, 64); err == nil && math.Abs(f) < 1<<30 {
-		return strconv.Itoa(int(f))
-	}
-	return word
 }
 
 // clients finds the addresses of clients, and how workers that may listen themselves are replaced.

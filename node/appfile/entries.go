@@ -45,12 +45,25 @@ func (d *draft) read(v value) {
 		}
 	}
 	for _, i := range order {
-		if e := found[i]; e.value.kind != null {
+		e := found[i]
+		if d.pm2 {
+			e.value = d.convert(known[i], e.entry)
+		}
+		if e.value.kind != null {
 			if err := known[i].set.key(d, e.value); err != nil {
 				d.problem(e.line, e.key, err)
 			}
 		}
 	}
+}
+
+// convert returns the plain form of a value in a file for PM2.
+func (d *draft) convert(o Option, e entry) value {
+	v, warning := conversionFor(o)(e.value)
+	if warning != "" {
+		d.warnOnce(fmt.Sprintf("app %s: %s: %s", d.label, clip(e.key), warning))
+	}
+	return v
 }
 
 // given reports whether a value says anything, to the eyes of JavaScript.

@@ -37,7 +37,11 @@ func NewFlags(set *flag.FlagSet) *Flags {
 			if o.set.flag != nil {
 				o.set.flag(set, name, usage)
 				g := set.Lookup(name)
-				g.Value = &noted{Value: g.Value, name: name, to: &f.said.typed}
+				n := &noted{Value: g.Value, name: name, to: &f.said}
+				if o.Beside != Refused {
+					n.convert = conversionFor(o)
+				}
+				g.Value = n
 			}
 		}
 	}
@@ -131,6 +135,7 @@ func (f *Flags) App(dir string, environ []string, script string, args []string) 
 	if err != nil {
 		return *a, warnings, err
 	}
+	warnings = append(warnings, f.said.notes...)
 	if c.instances != "" {
 		if a.Workers, err = workers(c.instances, cgroup.UsableCores("/")); err != nil {
 			return *a, nil, fmt.Errorf("-i: %w", err)

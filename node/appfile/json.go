@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -194,27 +195,37 @@ func (p *jsonReader) identifier() string {
 	return word
 }
 
+// jsNumber matches the start of a number in JavaScript. A leading zero, which makes it octal, is refused.
+var jsNumber = regexp.MustCompile(`^[+-]?([1-9]|\.\d|0[.xXoObB])`)
+
 // bare reads a number, true, false or null.
 func (p *jsonReader) bare(v *value) error {
 	end := strings.IndexFunc(p.rest, func(r rune) bool {
-		return !strings.ContainsRune("+-.", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+		return !strings.ContainsRune("+-._", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 	})
 	if end < 0 {
 		end = len(p.rest)
 	}
 	v.word = p.rest[:end]
 	switch v.word {
-	case "null", "undefined":
+	case "null", "undefined", "NaN":
 		v.kind, v.word = null, ""
 	case "true", "false":
 		v.kind = boolean
+	case "Infinity", "-Infinity":
+		v.kind = text
 	case "":
 		return fmt.Errorf("a value is wanted, and not %s", p.next())
 	default:
 		v.kind = number
-		if !json.Valid([]byte(strings.TrimPrefix(v.word, "+"))) {
+		if json.Valid([]byte(strings.TrimPrefix(v.word, "+"))) {
+			break
+		}
+		n, ok := v.float()
+		if !ok || !jsNumber.MatchString(v.word) {
 			return fmt.Errorf("%q is no value; put a text between quotes", clip(v.word))
 		}
+		v.word = numberValue(n).word
 	}
 	p.rest = p.rest[end:]
 	return nil

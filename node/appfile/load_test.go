@@ -33,10 +33,10 @@ func TestMistakes(t *testing.T) {
 		{"h.json", `{"apps": [{"script": "server.js"}, {"script": "server.js"}]}`, "h.json:1: app server: there are two apps of that name"},
 		{"j.json", `{"apps": [{"script": "server.js", "name": "-a"}]}`, "j.json:1: app -a: name: \"-a\" begins with a dash, as flags do"},
 		{"meshnode.yaml", `{"apps": [{"script": "server.js", "__proto__": {}}]}`, "meshnode.yaml:1: app number 1: __proto__: there is no such key"},
-		{"l.json", `{"apps": [{"script": "server.js", "instances": "many", "port": "http"}]}`,
-			"l.json:1: app server: instances: \"many\" is no number of workers; give 1 to 1024, or max for one per core\nl.json:1: app server: port: \"http\" is no port from 1 to 65535"},
+		{"l.json", `{"apps": [{"script": "server.js", "instances": 2000, "port": "http"}]}`,
+			"l.json:1: app server: instances: \"2000\" is no number of workers; give 1 to 1024, or max for one per core\nl.json:1: app server: port: \"http\" is no port from 1 to 65535"},
 		{"m.json", `{"apps": [{"script": "server.js", "cron_restart": "every day", "exec_mode": "x", "watch": 3.5e, "env": 1}]}`, "m.json:1: \"3.5e\" is no value; put a text between quotes"},
-		{"n.json", `{"apps": [{"script": "server.js", "env": 1, "autorestart": "no", "max_restarts": -1, "stop_exit_codes": ["a"]}]}`,
+		{"n.json", `{"apps": [{"script": "server.js", "env": 1, "autorestart": "no", "max_restarts": -1, "stop_exit_codes": "a"}]}`,
 			"n.json:1: app number 1: env: must be an object of variables, and not a number\n" +
 				"n.json:1: app number 1: autorestart: must be true or false, and not \"no\"\nn.json:1: app number 1: max_restarts: must be a whole number, and not \"-1\"\n" +
 				"n.json:1: app number 1: stop_exit_codes: must be a whole number, and not \"a\""},

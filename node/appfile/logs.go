@@ -43,7 +43,7 @@ func logOptions(c *choices) []Option {
 			set: setter{flag: loose(readLogType, &l.JSON, &c.wrong), key: func(d *draft, v value) error {
 				word, err := v.scalar()
 				d.app.Logs.JSON = word == "json"
-				if err != nil || d.pm2 { // PM2 takes every other word for raw
+				if err != nil {
 					return err
 				}
 				return one(word, "json", "raw")

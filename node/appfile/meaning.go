@@ -74,7 +74,7 @@ func (c *choices) command(p programs) error {
 // workers reads a number of workers; 0 is one per core. Cores differ between servers and a number does not: a negative one is taken from the
 // cores given, for all servers.
 func workers(word string, cores int) (int, error) {
-	if strings.EqualFold(word, "max") {
+	if meansAllCores(word) {
 		return 0, nil
 	}
 	n, err := strconv.Atoi(word)
@@ -85,6 +85,10 @@ func workers(word string, cores int) (int, error) {
 		n = max(1, cores+n)
 	}
 	return n, nil
+}
+
+func meansAllCores(word string) bool {
+	return strings.EqualFold(word, "max") || strings.EqualFold(word, "auto")
 }
 
 // settle works out what is left once the app has its command, folder, workers and addresses. Paths of log files start at base.

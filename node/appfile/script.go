@@ -20,6 +20,7 @@ const scriptTime = 20 * time.Second
 
 // loader imports the file named by its argument and writes what it exports to descriptor 3, or where and why it failed. Standard output
 // stays the file's own. A regular expression, which JSON has no form for, is written as a text between slashes.
+// A max_restarts of Infinity is written as a text too, because null would mean the default.
 const loader = `
 const fs = require('fs'), url = require('url'), file = process.argv[1];
 process.argv.splice(1, 1, 'meshnode', 'start', file); // some files look for --env themselves
@@ -41,7 +42,7 @@ process.on('exit', () => { if (!done) fs.writeSync(3, JSON.stringify({ error: 'i
 import(url.pathToFileURL(file).href).then(async (m) => {
   const v = await ('default' in m ? m.default : m);
   if (typeof v === 'function') return answer({ error: 'it exports a function; export the object that the function returns', line: 0 });
-  const plain = JSON.stringify(v, (k, x) => (x instanceof RegExp ? String(x) : x));
+  const plain = JSON.stringify(v, (k, x) => (x instanceof RegExp || (x === Infinity && /^max_?restarts$/i.test(k)) ? String(x) : x));
   if (plain === undefined) return answer({ error: 'it exports nothing', line: 0 });
   answer({ exports: JSON.parse(plain) });
 }).catch(fail);

@@ -45,7 +45,7 @@ func (v value) shown() string {
 // count reads a whole number from 0, also as a text.
 func (v value) count() (int, error) {
 	f, err := strconv.ParseFloat(v.word, 64)
-	if (v.kind != number && v.kind != text) || err != nil || f != math.Trunc(f) || f < 0 || f > 1<<30 {
+	if (v.kind != number && v.kind != text) || err != nil || f != math.Trunc(f) || f < 0 || f > maxCount {
 		return 0, fmt.Errorf("must be a whole number, and not %s", v.shown())
 	}
 	return int(f), nil
