@@ -136,9 +136,18 @@ func (c *console) oneFile(in input) (string, error) {
 // usualFile returns the app file in this folder that has one of the usual names, or "". Others are not read, and it says so.
 func (c *console) usualFile() string {
 	var found []string
-	for _, name := range appfile.Names() {
-		if info, err := os.Stat(filepath.Join(c.dir, name)); err == nil && info.Mode().IsRegular() {
-			found = append(found, name)
+	entries, _ := os.ReadDir(c.dir) // in a folder that cannot be listed, the usual spelling is still found
+	for _, usual := range appfile.Names() {
+		spellings := []string{usual}
+		for _, e := range entries {
+			if e.Name() != usual && strings.EqualFold(e.Name(), usual) {
+				spellings = append(spellings, e.Name())
+			}
+		}
+		for _, name := range spellings {
+			if regular(filepath.Join(c.dir, name)) {
+				found = append(found, name)
+			}
 		}
 	}
 	if len(found) == 0 {

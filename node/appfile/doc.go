@@ -17,5 +17,6 @@
 // existing app), load.go (from a file to its apps), draft.go and entries.go (from one app's keys to a spec.App), chosen.go (which apps are wanted),
 // folders.go (relative paths), service.go (options of services), environment.go (which variables are laid over others), values.go (times, sizes, lists),
 // pm2values.go and pm2cron.go (values that only PM2 accepts),
-// program.go and split.go (what runs a script), tree.go, json.go, yaml.go and script.go (formats).
+// program.go and split.go (what runs a script), tree.go, json.go, yaml.go and script.go (formats),
+// syntax.go and yamlerrors.go (why a file cannot be read).
 package appfile

@@ -15,8 +15,11 @@ import (
 // quotes and texts in single quotes.
 func parseJSON(source []byte) (value, error) {
 	p := &jsonReader{rest: strings.TrimPrefix(string(source), "\ufeff"), line: 1}
-	if !utf8.ValidString(p.rest) {
-		return value{}, errors.New("it is not UTF-8")
+	if err := checkEncoding(source); err != nil {
+		return value{}, err
+	}
+	if p.space() == nil && p.rest == "" {
+		return value{}, errOnlyComments
 	}
 	v, err := p.value(0)
 	if err == nil {
@@ -25,7 +28,7 @@ func parseJSON(source []byte) (value, error) {
 		}
 	}
 	if err != nil {
-		return value{}, &syntaxError{p.line, err}
+		return value{}, &syntaxError{p.line, explainJSON(p, err)}
 	}
 	return v, nil
 }
@@ -133,6 +136,7 @@ func (p *jsonReader) object(v *value, depth int) error {
 			return err
 		}
 		if err := v.add(e, seen); err != nil {
+			p.line = e.line
 			return err
 		}
 		if end, err := p.separated('}'); end || err != nil {

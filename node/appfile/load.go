@@ -47,7 +47,7 @@ type Warning string
 
 // Is reports whether a word on the command line means an app file: by its ending, or "-".
 func Is(word string) bool {
-	base := filepath.Base(word)
+	base := strings.ToLower(filepath.Base(word))
 	switch filepath.Ext(base) {
 	case ".json", ".json5", ".jsonc", ".yaml", ".yml":
 		return true
@@ -181,12 +181,15 @@ func (f *file) folder() string {
 }
 
 func (f *file) isScript() bool {
-	return slices.Contains([]string{".js", ".cjs", ".mjs"}, filepath.Ext(f.Path))
+	return slices.Contains([]string{".js", ".cjs", ".mjs"}, filepath.Ext(f.name()))
 }
+
+// name is the name of the file in lower case, which decides how it is read.
+func (f *file) name() string { return strings.ToLower(filepath.Base(f.Path)) }
 
 // own reports whether the file has our name and not PM2's: its apps are stopped as ours are.
 func (f *file) own() bool {
-	return strings.HasPrefix(filepath.Base(f.Path), "meshnode.")
+	return strings.HasPrefix(f.name(), "meshnode.")
 }
 
 func (f *file) read(ctx context.Context) (value, error) {
@@ -194,20 +197,31 @@ func (f *file) read(ctx context.Context) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	switch ext := filepath.Ext(f.Path); {
+	if f.Path != "-" && !f.isScript() && !Is(f.Path) {
+		return value{}, errors.New("it is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml")
+	}
+	if strings.TrimSpace(string(source)) == "" {
+		return value{}, errEmpty
+	}
+	root, err := f.parse(ctx, source)
+	if err != nil || root.kind == text { // YAML reads any prose as one text
+		err = explainForeign(source, f.isScript(), err)
+	}
+	return root, err
+}
+
+func (f *file) parse(ctx context.Context, source []byte) (value, error) {
+	switch ext := filepath.Ext(f.name()); {
 	case f.isScript():
 		return f.parseScript(ctx)
-	case ext == ".yaml" || ext == ".yml":
-		return parseYAML(source)
 	case ext == ".json" || ext == ".json5" || ext == ".jsonc":
 		return parseJSON(source)
 	case f.Path == "-":
 		if first := strings.TrimSpace(string(source)); strings.HasPrefix(first, "{") || strings.HasPrefix(first, "[") || strings.HasPrefix(first, "/") {
 			return parseJSON(source)
 		}
-		return parseYAML(source)
 	}
-	return value{}, errors.New("it is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml")
+	return parseYAML(source)
 }
 
 // source reads the whole file, within bounds.
@@ -237,7 +251,7 @@ func (f *file) source() ([]byte, error) {
 // apps finds the apps in a file: under the key apps, in a bare list, or the file as a whole is one.
 func (f *file) apps(root value) ([]value, error) {
 	where := root
-	if npm := filepath.Base(f.Path) == "package.json"; root.kind == object {
+	if npm := f.name() == "package.json"; root.kind == object {
 		apps, ok := root.get("apps")
 		if inner, pm2 := root.get("pm2"); !ok && pm2 {
 			if apps, ok = inner.get("apps"); !ok {

@@ -56,10 +56,10 @@ func TestMistakes(t *testing.T) {
 		{"v.json", `{"apps": [{"script": "server.js"}], "script": "x", "depoly": 1}`, "v.json:1: depoly: there is no such key; did you mean deploy?"},
 		{"meshnode.yml", `{"apps": [{"script": "server.js"}], "script": "x", "aps": 1}`,
 			"meshnode.yml:1: script: this key belongs into an app\nmeshnode.yml:1: aps: there is no such key; did you mean apps?"},
-		{"w.json", `{"apps": [{"script": "server.js", "script": "x"}]}`, "w.json:1: \"script\" is given on line 1 already"},
+		{"w.json", `{"apps": [{"script": "server.js", "script": "x"}]}`, "w.json:1: \"script\" is given on line 1 already; remove one of them"},
 		{"x.yaml", "apps: [\n", "x.yaml:2: "},
-		{"y.yaml", "apps:\n  - script: server.js\n    script: x\n", "y.yaml:3: \"script\" is given on line 2 already"},
-		{"z.json", "", "z.json:1: the file ends where a value is wanted"},
+		{"y.yaml", "apps:\n  - script: server.js\n    script: x\n", "y.yaml:3: \"script\" is given on line 2 already; remove one of them"},
+		{"z.json", "{ a:", "z.json:1: the file ends where a value is wanted"},
 		{"package.json", `{"name": "x", "scripts": {}}`, "package.json: it has no key apps"},
 		{"notes.txt", "", "notes.txt: it is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml"},
 		{"cron.json", `{"script": "server.js", "cron_restart": "every day"}`, "cron.json:1: app number 1: cron_restart: "},
@@ -254,7 +254,7 @@ func TestScripts(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", c.source, err, c.want)
 		}
 	}
-	_, _, err := load(t, dir, "o.config.js", "", func(o *Source) { o.Environ = nil })
+	_, _, err := load(t, dir, "o.config.js", "module.exports = {}", func(o *Source) { o.Environ = nil })
 	if err == nil || !strings.HasSuffix(err.Error(), ": node is needed to read a JavaScript file, and is not in PATH; install Node.js, or write the file as JSON or YAML") {
 		t.Error(err)
 	}

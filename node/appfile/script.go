@@ -28,7 +28,7 @@ let done = false;
 const answer = (v) => { if (done) return; done = true; let b = Buffer.from(JSON.stringify(v)); while (b.length) b = b.subarray(fs.writeSync(3, b)); process.exit(0); };
 const fail = (e) => {
   const stack = String((e && e.stack) || e), message = String((e && e.message) || e).split('\n')[0];
-  const names = [file, url.pathToFileURL(file).href], lines = stack.split('\n');
+  const names = [file, href], lines = stack.split('\n');
   let line = 0;
   for (const l of lines) for (const n of names) {
     const at = l.indexOf(n + ':');
@@ -39,7 +39,15 @@ const fail = (e) => {
 process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);
 process.on('exit', () => { if (!done) fs.writeSync(3, JSON.stringify({ error: 'it ends the program before it has exported anything', line: 0 })); });
-import(url.pathToFileURL(file).href).then(async (m) => {
+const href = url.pathToFileURL(file).href, ending = require('path').extname(file);
+const load = async () => { // import knows its endings in lower case only
+  if (ending === ending.toLowerCase()) return import(href);
+  if (ending.toLowerCase() !== '.mjs') return { default: require(file) };
+  const hook = 'export const load = (u, c, next) => next(u, /[.]mjs$/i.test(u) ? { ...c, format: "module" } : c)';
+  require('module').register('data:text/javascript,' + encodeURIComponent(hook));
+  return import(href);
+};
+load().then(async (m) => {
   const v = await ('default' in m ? m.default : m);
   if (typeof v === 'function') return answer({ error: 'it exports a function; export the object that the function returns', line: 0 });
   const plain = JSON.stringify(v, (k, x) => (x instanceof RegExp || (x === Infinity && /^max_?restarts$/i.test(k)) ? String(x) : x));

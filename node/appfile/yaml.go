@@ -3,29 +3,26 @@ package appfile
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
 
-// yamlPlace finds the line in a message of the library.
-var yamlPlace = regexp.MustCompile(`^.* (?:L|line )(\d+)[^:]*: `)
-
 // parseYAML reads one YAML document. Anchors, aliases and merge keys are resolved, within the bounds on what is read.
 func parseYAML(source []byte) (value, error) {
-	var doc yaml.Node
-	if err := yaml.Load(source, &doc); err != nil {
-		message := strings.TrimPrefix(err.Error(), "yaml: ")
-		line := 0
-		if at := yamlPlace.FindStringSubmatch(message); at != nil {
-			line, _ = strconv.Atoi(at[1])
-			message = strings.Replace(message, at[0], "", 1)
-		}
-		return value{}, &syntaxError{line, errors.New(strings.Join(strings.Fields(message), " "))}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(source))
+	if err := checkEncoding([]byte(text)); err != nil {
+		return value{}, err
 	}
-	w := yamlWalker{}
+	w := yamlWalker{lines: strings.Split(text, "\n")}
+	if !slices.ContainsFunc(w.lines, hasContent) {
+		return value{}, errOnlyComments
+	}
+	var doc yaml.Node
+	if err := yaml.Load([]byte(text), &doc); err != nil {
+		return value{}, explainYAML(text, err)
+	}
 	v, err := w.value(&doc, 0)
 	if err != nil {
 		return value{}, &syntaxError{w.line, err}
@@ -36,6 +33,16 @@ func parseYAML(source []byte) (value, error) {
 type yamlWalker struct {
 	nodes int
 	line  int
+	lines []string // of the file
+}
+
+// check looks for a mistake in a key or a value. A text may span lines, so an invisible character is looked for from its first line on.
+func (w *yamlWalker) check(n *yaml.Node, isKey bool) error {
+	err := checkUnquoted(n, isKey)
+	if err != nil && strings.ContainsFunc(n.Value, isInvisible) && w.line >= 1 && w.line <= len(w.lines) {
+		w.line += max(0, slices.IndexFunc(w.lines[w.line-1:], func(line string) bool { return strings.ContainsFunc(line, isInvisible) }))
+	}
+	return err
 }
 
 func (w *yamlWalker) value(n *yaml.Node, depth int) (value, error) {
@@ -49,6 +56,9 @@ func (w *yamlWalker) value(n *yaml.Node, depth int) (value, error) {
 		w.line = n.Line
 	}
 	v := value{line: n.Line}
+	if err := w.check(n, false); err != nil {
+		return v, err
+	}
 	switch n.Kind {
 	case yaml.DocumentNode:
 		if len(n.Content) != 1 {
@@ -86,7 +96,10 @@ func (w *yamlWalker) mapping(v *value, n *yaml.Node, depth int) error {
 		}
 		w.line = n.Content[i].Line
 		if k.Kind != yaml.ScalarNode {
-			return errors.New("a key must be a plain word")
+			return errors.New("a key must be a plain word; fill in a placeholder like {{ name }}, or put the value in quotes")
+		}
+		if err := w.check(k, true); err != nil {
+			return err
 		}
 		e := entry{key: k.Value, line: n.Content[i].Line}
 		var err error

@@ -36,7 +36,8 @@ func Read(o Source) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
-		if strings.HasPrefix(strings.TrimSpace(text), "<") || slices.Contains([]string{".js", ".cjs", ".mjs", ".json", ".yaml", ".yml"}, filepath.Ext(path)) {
+		ending := strings.ToLower(filepath.Ext(path))
+		if strings.HasPrefix(strings.TrimSpace(text), "<") || slices.Contains([]string{".js", ".cjs", ".mjs", ".json", ".yaml", ".yml"}, ending) {
 			return Result{}, foreign(path)
 		}
 		var more []directive

@@ -1,0 +1,208 @@
+package appfile
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// The YAML parser says which token it expected, often some lines below the mistake. The functions here name the mistake instead.
+
+var errDash = errors.New("this line begins with a typographic dash or a bullet; replace it with a plain -")
+
+// yamlMistake is a common mistake, with the repair of a line that has it.
+type yamlMistake struct {
+	repair  func(line string) string
+	explain func(line string) error
+}
+
+func yamlMistakes() []yamlMistake {
+	replace := func(pattern, with string, err error) yamlMistake {
+		re := regexp.MustCompile(pattern)
+		return yamlMistake{func(line string) string { return re.ReplaceAllString(line, with) }, func(string) error { return err }}
+	}
+	return []yamlMistake{
+		{removeInvisible, func(line string) error { return invisibleError(firstInvisible(line)) }},
+		replace(`^( *)\t[ \t]*`, "$1  ", errors.New("this line is indented with a tab, which YAML does not allow; indent with spaces")),
+		replace(`^(\s*)[–—−•] `, "$1- ", errDash),
+		replace("["+typographicAll+"]", `"`, errTypographic),
+		replace(`^(\s*(?:- )?[A-Za-z_]\w*):([^\s:])`, "$1: $2", errors.New("a space is missing after the colon; write key: value")),
+		replace(`^(\s*)-([A-Za-z_]\w*:)`, "$1- $2", errors.New("a space is missing after the dash; write - key: value")),
+	}
+}
+
+func firstInvisible(s string) rune {
+	r, _ := utf8.DecodeRuneInString(s[max(strings.IndexFunc(s, isInvisible), 0):])
+	return r
+}
+
+func removeInvisible(line string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case !isInvisible(r):
+			return r
+		case unicode.Is(unicode.Zs, r):
+			return ' '
+		}
+		return -1
+	}, line)
+}
+
+// explainYAML turns an error of the parser into a line, a cause and a remedy.
+func explainYAML(source string, err error) error {
+	lines := strings.Split(source, "\n")
+	var failure *yaml.LoadError
+	if !errors.As(err, &failure) {
+		failure = &yaml.LoadError{Message: err.Error()}
+	}
+	for _, m := range yamlMistakes() {
+		if line := m.find(lines, failure); line > 0 {
+			return &syntaxError{line, m.explain(lines[line-1])}
+		}
+	}
+	line, cause := translateYAML(lines, failure)
+	return &syntaxError{line, cause}
+}
+
+// find returns the first line whose repair gets the parser past its error; 0 if there is none. The same characters are harmless in
+// a comment or a text, so their presence alone proves nothing.
+func (m yamlMistake) find(lines []string, failure *yaml.LoadError) int {
+	repaired := make([]string, len(lines))
+	for i, line := range lines {
+		repaired[i] = m.repair(line)
+	}
+	helps := func(count int) bool {
+		var now *yaml.LoadError
+		err := yaml.Load([]byte(strings.Join(slices.Concat(repaired[:count], lines[count:]), "\n")), new(yaml.Node))
+		if !errors.As(err, &now) {
+			return err == nil
+		}
+		return now.Mark.Line > failure.Mark.Line || now.Mark.Line == failure.Mark.Line && now.Message != failure.Message
+	}
+	if slices.Equal(repaired, lines) || !helps(len(lines)) {
+		return 0
+	}
+	low, high := 0, len(lines)
+	for high-low > 1 {
+		if middle := (low + high) / 2; helps(middle) {
+			high = middle
+		} else {
+			low = middle
+		}
+	}
+	return high
+}
+
+// translateYAML says in plain words what the parser found.
+func translateYAML(lines []string, e *yaml.LoadError) (line int, cause error) {
+	says := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(e.Message, w) })
+	}
+	here, start := e.Mark, e.ContextMark
+	if start.Line == 0 {
+		start = here
+	}
+	switch first := runeAt(lines, start); {
+	case says("single document", "<document start>", "document-end") && secondDocument(lines) > 0:
+		return secondDocument(lines), errors.New("a second document begins here; remove this line, and list all apps under one key apps")
+	case strings.ContainsRune("*&!@%`|>", first):
+		return start.Line, needsQuotes(first)
+	case says("escape", "hexadecimal"):
+		return here.Line, errors.New("a backslash between double quotes begins an escape; double it, or use single quotes")
+	case first == '"' || first == '\'':
+		if says("end of stream", "document indicator") {
+			return start.Line, errors.New("the quote that begins here is never closed; add the closing quote")
+		}
+	}
+	switch {
+	case says("',' or ']'"):
+		return start.Line, errors.New("the list that begins here lacks a comma or its closing ]; add it, or put the whole value in quotes")
+	case says("',' or '}'"):
+		return start.Line, errors.New("the object that begins here lacks a comma or its closing }; add it, or put the whole value in quotes")
+	case says("expected ':'"):
+		return start.Line, errors.New("this line is no key with a value; write key: value, or begin a comment with #")
+	case says("mapping values"):
+		return here.Line, errors.New("a colon stands where no key can begin; check the indentation and the line above, " +
+			"or put a value that holds a colon in quotes")
+	case says("expected key", "'-' indicator", "sequence entries", "<document start>"):
+		return here.Line, errors.New("this line does not fit the lines above it; check its indentation and its quotes")
+	case says("node content"):
+		return here.Line, errors.New("a value is missing here; check the commas and the brackets up to this line")
+	case says("comment without"):
+		return here.Line, errors.New("a space is missing before the #; add it")
+	case says("max depth"):
+		return here.Line, errDeep
+	case says("max alias"):
+		return here.Line, errMany
+	}
+	return here.Line, errors.New("this is not valid YAML; check the indentation, and put values with special characters in quotes")
+}
+
+func needsQuotes(first rune) error {
+	if first == '*' {
+		return errors.New(`a value that begins with * needs quotes, unless it names an &anchor above; write it like "*.example.com"`)
+	}
+	return fmt.Errorf("a value that begins with %c needs quotes; put the whole value in quotes", first)
+}
+
+// runeAt returns the character at a position of the parser; 0 if there is none.
+func runeAt(lines []string, at yaml.Mark) rune {
+	if at.Line < 1 || at.Line > len(lines) {
+		return 0
+	}
+	if line := []rune(lines[at.Line-1]); at.Column >= 1 && at.Column <= len(line) {
+		return line[at.Column-1]
+	}
+	return 0
+}
+
+// secondDocument returns the line of the first document marker that follows some content; 0 if there is none.
+func secondDocument(lines []string) int {
+	first := slices.IndexFunc(lines, hasContent)
+	for i := first + 1; first >= 0 && i < len(lines); i++ {
+		if strings.HasPrefix(lines[i], "---") || strings.HasPrefix(lines[i], "...") {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+// hasContent reports whether a line is more than blanks, a comment or a document marker.
+func hasContent(line string) bool {
+	line, _, _ = strings.Cut(line, "#")
+	return !slices.Contains([]string{"", "---", "..."}, strings.TrimSpace(line))
+}
+
+// checkUnquoted finds the mistakes that are valid YAML, and would change a key or a value without a word.
+func checkUnquoted(n *yaml.Node, isKey bool) error {
+	switch {
+	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.ShortTag(), "!!"):
+		return needsQuotes('!')
+	case n.Kind != yaml.ScalarNode || n.Style != 0:
+		return nil
+	case n.Anchor != "" && n.Value == "":
+		return needsQuotes('&')
+	}
+	for i, r := range n.Value {
+		before, after := n.Value[:i], n.Value[i+utf8.RuneLen(r):]
+		separates := before == "" || before == "-" || strings.HasSuffix(before, ":") || after == "" || after[0] == '#'
+		if isInvisible(r) && (isKey || separates) {
+			return invisibleError(r)
+		}
+	}
+	first, size := utf8.DecodeRuneInString(n.Value)
+	last, _ := utf8.DecodeLastRuneInString(n.Value)
+	switch rest := n.Value[size:]; {
+	case isKey && strings.ContainsRune("–—−•", first):
+		return errDash
+	case strings.ContainsRune(typographicAll, first) && (strings.ContainsRune(typographicAll, last) || !strings.ContainsAny(rest, typographicAll)):
+		return errTypographic
+	}
+	return nil
+}
