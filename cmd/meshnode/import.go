@@ -14,6 +14,8 @@ func importVerb() verb {
 			"The file is an nginx.conf, one of sites-enabled, a folder such as /etc/nginx, or a Caddyfile.",
 			"Nothing is changed. The app file goes to standard output. What is left to do, and then what is",
 			"different without that, goes to standard error. The commands of the apps are yours to fill in.",
+			"An access rule without a key closes its part with deny: [all]. Other restrictions that are lost",
+			"are listed at the top of the file.",
 		},
 		examples: []string{"meshnode import /etc/nginx > meshnode.yaml", "meshnode import Caddyfile > meshnode.yaml"},
 		declare: func(*flag.FlagSet) action {

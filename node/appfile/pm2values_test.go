@@ -29,7 +29,8 @@ var pm2Values = []struct {
 	{keys: "instances", values: `-3000|"-3000"`, same: "1", warns: true},
 	{keys: "kill_timeout listen_timeout restart_delay exp_backoff_restart_delay", values: `" 1500 "|"1.5e3"`, same: "1500", flags: true},
 	{keys: "kill_timeout listen_timeout restart_delay watch_delay", values: `[1500]|["1500"]|1_500|0x5dc`, same: "1500"},
-	{keys: "kill_timeout listen_timeout restart_delay exp_backoff_restart_delay watch_delay max_memory_restart", values: `0|"0"`, flags: true},
+	{keys: "kill_timeout listen_timeout restart_delay exp_backoff_restart_delay watch_delay max_memory_restart",
+		values: `0|"0"`, flags: true},
 	{keys: "kill_timeout listen_timeout restart_delay watch_delay min_uptime max_restarts port", values: `false|""|" "|[]|[null]|NaN`},
 	{keys: "restart_delay exp_backoff_restart_delay watch_delay", values: `-1|"-1"`, flags: true},
 	{keys: "kill_timeout listen_timeout", values: `-1`, same: "1", flags: true},
@@ -136,7 +137,9 @@ func TestNumbersInEachFormat(t *testing.T) {
 // meshnode.yaml has no reason to guess what a wrong value means.
 func TestOwnFileRefusesLooseValues(t *testing.T) {
 	dir := place(t)
-	for line, refused := range map[string]bool{"instances: auto": false, "instances: many": true, "port: 70000": true, "kill_timeout: -1": true} {
+	for line, refused := range map[string]bool{
+		"instances: auto": false, "instances: many": true, "port: 70000": true, "kill_timeout: -1": true,
+	} {
 		_, _, err := load(t, dir, "meshnode.yaml", fmt.Sprintf("script: server.js\n%s\n", line))
 		if (err != nil) != refused {
 			t.Errorf("%s: %v", line, err)

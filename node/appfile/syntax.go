@@ -32,10 +32,13 @@ type foreignLine struct {
 
 func foreignLines() []foreignLine {
 	return []foreignLine{
-		{regexp.MustCompile("(?m)^(```|~~~)|\\A\\s*```"), "this line is a Markdown code fence; remove the fences and any text outside them", true},
+		{regexp.MustCompile("(?m)^(```|~~~)|\\A\\s*```"),
+			"this line is a Markdown code fence; remove the fences and any text outside them", true},
 		{regexp.MustCompile(`(?m)^<{7} `), "this line marks a merge conflict; resolve the conflict", true},
-		{regexp.MustCompile(`(?i)\A\s*(<!doctype|<html|\{\\rtf)`), "this is a web page or formatted text; save the file as plain text", true},
-		{regexp.MustCompile(`(?m)^(module\.exports\s*=|export default )`), "this is JavaScript; give the file a name that ends in .config.js", false},
+		{regexp.MustCompile(`(?i)\A\s*(<!doctype|<html|\{\\rtf)`),
+			"this is a web page or formatted text; save the file as plain text", true},
+		{regexp.MustCompile(`(?m)^(module\.exports\s*=|export default )`),
+			"this is JavaScript; give the file a name that ends in .config.js", false},
 	}
 }
 

@@ -15,7 +15,8 @@ import (
 func workerOptions(c *choices) []Option {
 	return []Option{
 		{Keys: "instances", Flags: "i instances", Beside: LeftOut, Usage: "`n` how many workers on every node, or max for one per core (default max)",
-			Text: "workers on each server (default 1), or `max` (also `auto`) for one a core; `-1` is one less than there are cores where you type",
+			Text: "workers on each server (default 1), or `max` (also `auto`) for one a core; " +
+				"`-1` is one less than there are cores where you type",
 			set: setter{key: keyed(value.scalar, &c.instances), flag: func(set *flag.FlagSet, name, usage string) {
 				set.Func(name, usage, func(word string) error {
 					c.instances = cmp.Or(word, "max")

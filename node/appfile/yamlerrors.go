@@ -198,10 +198,11 @@ func checkUnquoted(n *yaml.Node, isKey bool) error {
 	}
 	first, size := utf8.DecodeRuneInString(n.Value)
 	last, _ := utf8.DecodeLastRuneInString(n.Value)
-	switch rest := n.Value[size:]; {
+	quoted := strings.ContainsRune(typographicAll, last) || !strings.ContainsAny(n.Value[size:], typographicAll)
+	switch {
 	case isKey && strings.ContainsRune("–—−•", first):
 		return errDash
-	case strings.ContainsRune(typographicAll, first) && (strings.ContainsRune(typographicAll, last) || !strings.ContainsAny(rest, typographicAll)):
+	case strings.ContainsRune(typographicAll, first) && quoted:
 		return errTypographic
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"meshnode/store/spec"
 )
@@ -57,6 +56,7 @@ func (s *sites) apps() []app {
 	}
 	t.closed()
 	t.checkLoose()
+	t.checkRefusals()
 	for _, host := range t.hosts {
 		t.group(host)
 	}
@@ -107,6 +107,7 @@ func plainness(s site) int {
 // settle gives a site's paths to their services. What is taken already stays.
 func (t *town) settle(one site) {
 	for _, host := range named(one) {
+		own := map[string]bool{}
 		for i := range one.routes {
 			r := &one.routes[i]
 			if r.part != "" {
@@ -118,14 +119,11 @@ func (t *town) settle(one site) {
 				t.hosts = append(t.hosts, host)
 				t.tls[host] = one.tls
 			}
-			switch had := t.owners[host][r.path]; {
-			case had == nil:
-				t.owners[host][r.path] = r
-			case had.to != r.to:
-				t.notes.add(r.from, "%s of %s has an app already; it stays with that", r.path, cmp.Or(host, "all names"))
-			default:
-				had.rules.maxBody = larger(had.rules.maxBody, r.rules.maxBody)
+			if had := t.owners[host][r.path]; had != nil {
+				t.resolve(host, had, r, own[r.path])
+				continue
 			}
+			t.owners[host][r.path], own[r.path] = r, true
 		}
 		if t.owners[host] != nil {
 			t.spots[host] = append(t.spots[host], one.spots...)
@@ -174,6 +172,9 @@ func (t *town) closed() {
 			}
 			if up == nil {
 				delete(t.owners[host], path)
+				if host != "" {
+					t.seen.refusals = append(t.seen.refusals, refusal{[]string{host}, r.from})
+				}
 				continue
 			}
 			own := *r
@@ -190,7 +191,12 @@ func (t *town) checkLoose() {
 		if have == nil {
 			have = t.above(p.host, p.path)
 		}
-		if have == nil || have.to != p.to {
+		switch {
+		case have != nil && p.rules.restricts() && !p.rules.sameGuards(have.rules):
+			t.notes.open(p.from, "%s", p.part)
+		case have == nil || have.to != p.to:
+			t.notes.add(p.from, "%s", p.part)
+		case !slices.Equal(p.rules.asked, have.rules.asked) || p.rules.strip != have.rules.strip || p.rules.maxBody != have.rules.maxBody:
 			t.notes.add(p.from, "%s", p.part)
 		}
 	}
@@ -210,6 +216,7 @@ func (t *town) group(host string) {
 		}
 		all[r.to] = append(all[r.to], r)
 	}
+	t.checkSpots(host, all)
 	for _, to := range order {
 		one := t.appOf(host, to, all[to])
 		at := slices.IndexFunc(t.built, func(a app) bool {
@@ -257,13 +264,14 @@ func (t *town) appOf(host string, to *service, all []*route) app {
 		if r.path == base.path {
 			continue
 		}
-		keys := r.rules.beside(base.rules)
+		t.checkCase(host, r)
+		keys := t.checkWhole(r, base.rules).beside(base.rules)
 		if up := t.above(host, r.path); len(keys) > 0 || up != nil && up.to == to && up.path != base.path && len(up.rules.beside(base.rules)) > 0 || len(own.answers)+len(own.asked) > 0 {
 			a.parts = append(a.parts, part{r.path, keys})
 		}
 	}
 	for _, one := range t.spots[host] {
-		if (one.to == nil || one.to == to) && !(to.filesOnly() && strings.HasPrefix(one.names, ".")) { // names with a dot are no files of a site
+		if one.appliesTo(to) {
 			a.parts = append(a.parts, part{one.names, one.keys})
 		}
 	}

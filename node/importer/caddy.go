@@ -13,13 +13,17 @@ import (
 // caddyReasons has the directives of Caddy that are not read elsewhere.
 func caddyReasons() reasons {
 	r := reasons{}
-	r.because("log log_skip log_name log_append skip_log tracing vars map fs invoke intercept metrics push internal errors ext timeouts index basicauth basic_auth header request_header encode gzip bind root try_files", "")
+	r.because("log log_skip log_name log_append skip_log tracing vars map push timeouts", "")            // harmless
+	r.because("internal basicauth basic_auth header request_header encode gzip bind root try_files", "") // read elsewhere
+	r.because("intercept errors", "answers go out as the app makes them; change them there")
+	r.because("fs ext index", "files come from the folder in root, and the page of a folder is index.html")
+	r.known("metrics", "numbers are at 127.0.0.1:7947/metrics of each server")
 	r.because("copy_response_headers", whyVariable)
 	r.because("rewrite uri method", "the app gets the path as the client sent it; have it answer there")
 	r.because("respond", "the app gets these requests now; answer them there")
 	r.because("handle_errors", "write the files of these pages into error_pages of the app")
 	r.because("php_fastcgi php_server fastcgi", "PHP-FPM speaks FastCGI, which is not spoken here; run PHP behind HTTP (FrankenPHP, or php -S for a small site), or leave this site to Caddy")
-	r.because("rate_limit", "write into the app: rate_limit: 100/m, with the numbers that you have")
+	r.unless("rate_limit", "", reason{why: "write into the app: rate_limit: 100/m, with the numbers that you have", open: true})
 	r.because("templates", "files go out as they are; make pages in the app")
 	r.because("acme_server", "no certificates are given to others")
 	r.known("cache", "answers are not kept on the server; browsers and CDNs keep them as Cache-Control says")
@@ -31,6 +35,7 @@ type caddy struct {
 	*sites
 	reasons reasons
 	bind    directive // default_bind
+	trusted []string  // proxies that may name the client's address
 }
 
 // readCaddy reads the sites of a Caddyfile.
@@ -85,6 +90,14 @@ func (c *caddy) options(all directive) {
 			c.notes.know(d, "certificates are the cluster's")
 		case "auto_https":
 			c.notes.know(d, "an app without certificates says tls: off")
+		case "servers":
+			c.serverOptions(d)
+		case "http_port", "https_port":
+			c.notes.know(d, "sites are answered at ports 80 and 443, unless you say: meshnode set %s=%s", d.name, shown(d.arg(0)))
+		default:
+			if !listed(harmlessOptions, d.name) {
+				c.notes.add(directive{name: d.name, at: d.at}, whyUnknown) // its arguments may be a token
+			}
 		}
 	}
 }
@@ -109,20 +122,28 @@ type overlay struct {
 
 // where says which requests a directive is for.
 type where struct {
-	paths  []string // as covers has them
-	names  []string // of files and folders; none = all
-	hosts  []string
-	in     []string // networks of the clients; none = all
-	out    []string // networks of the clients that are not meant
-	part   string   // why only some of them are meant; empty = all are
-	root   string
-	strip  bool
-	spa    bool
-	nested bool // it stands in a block of its own
+	paths   []string // as covers has them
+	names   []string // of files and folders; none = all
+	hosts   []string
+	in      []string // networks of the clients; none = all
+	out     []string // networks of the clients that are not meant
+	part    string   // why only some of them are meant; empty = all are
+	root    string
+	strip   bool
+	spa     bool
+	ordered bool   // it stands in a route, whose directives run as they are written
+	shadows bool   // a reverse_proxy or file_server of the same block runs after it
+	either  bool   // paths are meant as well as names
+	prefix  string // what handle_path has taken off the paths
 }
 
 func (w where) everything() bool {
 	return w.part == "" && len(w.names)+len(w.in)+len(w.out) == 0 && slices.Equal(w.paths, []string{"/"})
+}
+
+// strips reports whether a uri takes off just the path of its block.
+func (w where) strips(d directive) bool {
+	return slices.Contains(d.args, "strip_prefix") && slices.Equal(w.paths, []string{"/" + strings.Trim(d.last(), "/")})
 }
 
 func (c *caddy) site(d directive) {
@@ -139,14 +160,16 @@ func (c *caddy) site(d directive) {
 	if !secure {
 		v.tls = spec.TLSOff
 	}
-	v.bound(append([]directive{c.bind}, d.block...))
+	if holds(d.block, "bind") {
+		v.bound(d.block)
+	} else {
+		v.bound([]directive{c.bind})
+	}
 	v.block(d.block, where{paths: []string{begin}, hosts: v.hosts})
+	v.applyOverlays()
 	for _, one := range v.parts {
 		if one.tls = v.tls; one.sendsTo == "" {
 			one.hosts = slices.DeleteFunc(slices.Clone(one.hosts), func(host string) bool { return slices.Contains(v.moved, host) })
-		}
-		for _, o := range v.later {
-			one.overlay(o)
 		}
 		c.all = append(c.all, *one)
 	}
@@ -203,38 +226,57 @@ func (v *caddySite) block(all []directive, w where) {
 			w.root = d.last()
 		case d.name == "try_files":
 			w.spa = strings.Contains(d.last(), ".htm")
-		case d.name == "uri" && slices.Contains(d.args, "strip_prefix") && slices.Equal(w.paths, []string{"/" + strings.Trim(d.last(), "/")}):
-			w.strip = true
+		case d.name == "uri" && w.strips(d):
+			w.strip, w.prefix = true, w.paths[0]
 		}
 	}
-	for _, d := range all {
-		switch d.name {
-		case "root", "try_files":
-		case "handle", "handle_path", "route":
-			inner, args := v.matched(d, w)
-			if len(args) > 0 {
-				inner.part = whyPart
-			}
-			inner.strip = inner.strip || d.name == "handle_path"
-			inner.nested = true
-			v.block(d.block, inner)
-		case "reverse_proxy", "proxy": // the latter is that of Caddy 1
-			v.proxy(d, w)
-		case "file_server":
-			v.files(d, w)
-		case "php_fastcgi", "php_server", "fastcgi":
+	for i, d := range all {
+		v.directive(d, all, i, w)
+	}
+}
+
+// directive reads the directive at index i of a block.
+func (v *caddySite) directive(d directive, block []directive, i int, w where) {
+	if w.ordered {
+		block = block[i:]
+	}
+	has := func(names string) bool {
+		return slices.ContainsFunc(block, func(o directive) bool { return listed(names, o.name) })
+	}
+	w.shadows = has("reverse_proxy proxy file_server php_fastcgi")
+	switch d.name {
+	case "root":
+	case "try_files":
+		if has("reverse_proxy") {
+			v.notes.add(d, "the app gets the path as the client sent it; have it answer there")
+		}
+	case "handle", "handle_path", "route":
+		inner, args := v.matched(d, w)
+		if len(args) > 0 {
+			inner.part = whyPart
+		}
+		inner.strip = inner.strip || d.name == "handle_path"
+		if d.name == "handle_path" && len(inner.paths) == 1 {
+			inner.prefix = strings.TrimRight(strings.TrimPrefix(inner.paths[0], "="), "*/")
+		}
+		inner.ordered = d.name == "route"
+		v.block(d.block, inner)
+	case "reverse_proxy", "proxy": // the latter is that of Caddy 1
+		v.proxy(d, w)
+	case "file_server":
+		v.files(d, w)
+	case "php_fastcgi", "php_server", "fastcgi":
+		v.rest(d)
+		v.files(directive{name: d.name, at: d.at}, w)
+	case "redir":
+		v.redirect(d, w)
+	case "tls":
+		v.certificate(d)
+	case "import", "invoke":
+		v.missing(d)
+	default:
+		if !v.rule(d, w) {
 			v.rest(d)
-			v.files(directive{name: d.name, at: d.at}, w)
-		case "redir":
-			v.redirect(d, w)
-		case "tls":
-			v.certificate(d)
-		case "import":
-			v.missing(d)
-		default:
-			if !v.rule(d, w) {
-				v.rest(d)
-			}
 		}
 	}
 }
@@ -242,13 +284,11 @@ func (v *caddySite) block(all []directive, w where) {
 func (v *caddySite) rest(d directive) {
 	r, known := v.reasons[d.name]
 	switch {
-	case strings.HasPrefix(d.name, "@") || known && r.why == "":
+	case strings.HasPrefix(d.name, "@"):
 	case !known:
 		v.notes.add(d, whyUnknown)
-	case r.done:
-		v.notes.know(d, "%s", r.why)
 	default:
-		v.notes.add(d, "%s", r.why)
+		v.notes.tell(d, r)
 	}
 }
 
@@ -257,11 +297,20 @@ func (v *caddySite) add(d directive, w where, to *service, r rules) {
 	one := v.part(w.hosts)
 	r.strip = r.strip || w.strip
 	r.allow, r.deny = w.judged()
+	if len(v.trusted) > 0 && len(r.whole) == 0 {
+		r.whole = []entry{{key: "trusted_proxies", value: list(v.trusted)}}
+	}
+	if len(w.names) > 0 && !w.either { // apps are not chosen by the names of files
+		w.part = cmp.Or(w.part, whyPart)
+	}
 	for _, path := range w.paths {
 		if !to.filesOnly() && strings.HasPrefix(path, "/socket.io") { // its long polling needs one worker
 			to.sticky = spec.StickyCookie
 		}
-		one.routes = append(one.routes, route{path: path, to: to, rules: r, from: d, part: w.part})
+		if own := strings.Trim(path, "=*"); w.prefix != "" && own != w.prefix {
+			v.notes.add(d, "strip_path takes off %s, where Caddy took off %s alone; have the app answer there", own, w.prefix)
+		}
+		one.routes = append(one.routes, route{path: path, to: to, rules: r.clone(), from: d, part: w.part, anyCase: true})
 	}
 }
 

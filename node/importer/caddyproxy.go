@@ -115,32 +115,21 @@ func (v *caddySite) setting(d directive, to *service, r *rules) {
 	case "without":
 		r.strip = true
 	case "header_up", "header_upstream":
-		name := strings.ToLower(strings.TrimLeft(d.arg(0), "+-"))
-		if _, usual := sentAnyway()[name]; !usual || d.arg(1) != "" && !strings.Contains(d.arg(1), "{") && name != "host" {
-			v.header(d, &r.asked, d.args)
-		}
+		v.requestField(d, &r.asked, d.args)
 	case "header_down":
 		v.header(d, &r.answers, d.args)
 	case "transport":
-		if slices.ContainsFunc(d.block, func(c directive) bool { return strings.HasPrefix(c.name, "tls") }) {
-			v.notes.add(d, whyPlain)
-		}
-		for _, c := range d.block {
-			if limit, ok := seconds(c.arg(0)); ok && (c.name == "response_header_timeout" || c.name == "read_timeout") && limit > spec.DefaultResponseSeconds {
-				r.timeout = limit
-			}
-		}
-		if d.arg(0) != "http" {
-			v.notes.add(d, whyOther)
-		}
+		v.transport(d, r)
+	case "request_buffers", "buffer_requests":
+		v.notes.know(d, knowStreamed)
+	case "unhealthy_request_count", "max_conns":
+		v.notes.add(d, whyMaxConnections)
 	case "trusted_proxies":
 		r.whole = append(r.whole, entry{key: "trusted_proxies", value: list(networks(d.args))})
 	case "dynamic", "handle_response", "replace_status", "copy_response", "rewrite", "method":
 		v.notes.add(d, "requests and answers go through as they are; do it in the app")
 	default:
-		known := slices.ContainsFunc([]string{"health_", "lb_", "fail_", "max_", "unhealthy_", "flush_", "buffer", "request_buffers", "response_buffers", "stream_", "verbose_", "@", "transparent", "websocket"},
-			func(begin string) bool { return strings.HasPrefix(d.name, begin) })
-		if !known {
+		if !listed(harmlessOfProxy, d.name) && !strings.HasPrefix(d.name, "health_") && !strings.HasPrefix(d.name, "@") {
 			v.notes.add(d, whyUnknown)
 		}
 	}
@@ -160,23 +149,16 @@ func (v *caddySite) certificate(d directive) {
 	}
 	for _, c := range d.block {
 		switch c.name {
-		case "protocols", "ciphers", "curves", "alpn":
+		case "protocols":
+			if c.arg(0) == "tls1.3" {
+				v.notes.open(c, whyTLS12)
+			}
+		case "ciphers", "curves", "alpn":
+			v.notes.know(c, knowCiphers)
 		case "client_auth":
 			v.clients(c)
 		default:
 			v.notes.add(c, "certificates are the cluster's; for names that the Internet does not see, import one (see: meshnode cert) and write tls: manual")
 		}
 	}
-}
-
-// clients reads which clients must show a certificate.
-func (v *caddySite) clients(d directive) {
-	for _, c := range d.block {
-		if file := c.last(); c.name == "trusted_ca_cert_file" || c.name == "trust_pool" && c.arg(0) == "file" && len(c.args) > 1 {
-			v.later = append(v.later, overlay{where{paths: []string{"/"}}, func(r *rules) { r.whole = append(r.whole, entry{key: "client_ca", value: quoted(file)}) }})
-			return
-		}
-	}
-	v.notes.add(d, "write into the app: client_ca, with the file of the authority")
-	v.later = append(v.later, overlay{where{paths: []string{"/"}}, func(r *rules) { r.closed = d.name }})
 }

@@ -12,15 +12,16 @@ const whyPart = "requests are told apart by names, addresses and paths alone; lo
 // matched finds out which requests a directive is for, and what follows that in its line.
 func (v *caddySite) matched(d directive, w where) (where, []string) {
 	first := d.arg(0)
+	ofCaddy1 := listed("proxy internal ipfilter", d.name) || d.name == "basicauth" && d.block == nil
 	switch {
 	case first == "*", first == "/" && d.name == "proxy":
 		return w, d.more()
-	case strings.HasPrefix(first, "/") && d.name == "proxy": // of Caddy 1, to which a path was a beginning
+	case strings.HasPrefix(first, "/") && ofCaddy1: // to which a path was a beginning
 		return v.below(w, []string{first + "*"}), d.more()
 	case strings.HasPrefix(first, "/"):
 		return v.below(w, d.args[:1]), d.more()
 	case strings.HasPrefix(first, "@"):
-		for _, m := range v.matchers[first] {
+		for _, m := range mergeMatchers(v.matchers[first]) {
 			w = v.match(w, m)
 		}
 		if len(v.matchers[first]) == 0 || len(w.hosts) == 0 && len(v.hosts) > 0 {
@@ -38,7 +39,8 @@ func (v *caddySite) match(w where, m directive) where {
 		return v.below(w, m.args)
 	case "path_regexp":
 		paths, names, exact := meant(m.last())
-		if w.paths, w.names = paths, names; !exact || len(paths) > 0 && len(names) > 0 {
+		w.either = len(paths) > 0 && len(names) > 0
+		if w.paths, w.names = w.withPrefix(paths), names; !exact || w.either {
 			w.part = whyPart
 		}
 		if len(paths) == 0 {
@@ -52,14 +54,17 @@ func (v *caddySite) match(w where, m directive) where {
 			}
 		}
 	case "remote_ip", "client_ip":
-		w.in = networks(m.args)
+		if len(w.in) > 0 { // clients must be in both lists
+			w.part = whyPart
+		}
+		w.in = w.readNetworks(m.args)
 	case "not":
 		inner := m.block
 		if len(m.args) > 0 {
 			inner = []directive{{name: m.args[0], args: m.more()}}
 		}
 		if len(inner) == 1 && (inner[0].name == "remote_ip" || inner[0].name == "client_ip") {
-			w.out = networks(inner[0].args)
+			w.out = slices.Concat(w.out, w.readNetworks(inner[0].args))
 			break
 		}
 		w.part = whyPart
@@ -116,7 +121,7 @@ func (v *caddySite) below(w where, patterns []string) where {
 		paths = append(paths, path)
 	}
 	if len(paths) > 0 {
-		w.paths = paths
+		w.paths, w.either = w.withPrefix(paths), len(w.names) > 0
 	}
 	return w
 }
@@ -134,10 +139,12 @@ func (v *caddySite) bound(all []directive) {
 		if inside := (&server{block: listens}).inside(); inside != nil {
 			v.notes.know(d, "only those came to %s who reached that address; others get 403", strings.Join(v.hosts, ", "))
 			v.later = append(v.later, overlay{where{paths: []string{"/"}}, func(r *rules) {
-				if r.allow = inside; len(inside) == 0 {
+				if v.restrict(d, r, inside, nil); len(inside) == 0 {
 					r.closed = d.name
 				}
 			}})
+		} else if !slices.Contains(d.args, "0.0.0.0") {
+			v.notes.know(d, knowAllAddresses)
 		}
 	}
 }
@@ -145,19 +152,27 @@ func (v *caddySite) bound(all []directive) {
 // rule reads a directive that changes the rules for some requests; false for others.
 func (v *caddySite) rule(d directive, w where) bool {
 	w, args := v.matched(d, w)
-	later := func(change func(*rules)) { v.later = append(v.later, overlay{w, change}) }
+	later := func(change func(*rules)) {
+		if d.name != "encode" && d.name != "gzip" {
+			v.checkMatcher(d, w)
+		}
+		v.later = append(v.later, overlay{w, change})
+	}
 	switch d.name {
 	case "basicauth", "basic_auth":
-		later(func(r *rules) { r.auth = users(d.block) })
-	case "forward_auth", "jwt", "authenticate", "authorize":
-		v.notes.add(d, whyClosed)
-		later(func(r *rules) { r.closed = d.name })
+		v.requirePassword(d, w)
+	case "forward_auth", "jwt", "jwtauth", "authenticate", "authorize", "internal", "ipfilter":
+		v.shut(d, w)
 	case "abort", "error", "respond":
 		return v.refused(d, w, args)
 	case "header", "request_header":
 		var changes fields
 		for _, line := range headerLines(d, args) {
-			v.header(d, &changes, line)
+			if d.name == "request_header" {
+				v.requestField(d, &changes, line)
+			} else {
+				v.header(d, &changes, line)
+			}
 		}
 		if d.name == "request_header" && slices.ContainsFunc(changes, func(one entry) bool { return one.value == "" }) {
 			v.notes.know(d, knowCleared)
@@ -172,11 +187,7 @@ func (v *caddySite) rule(d directive, w where) bool {
 			}
 		})
 	case "request_body":
-		for _, c := range d.block {
-			if n, ok := size(c.arg(0)); ok && c.name == "max_size" {
-				later(func(r *rules) { r.maxBody = n })
-			}
-		}
+		v.requestBody(d, later)
 	case "encode", "gzip":
 		later(func(r *rules) {
 			if one := (entry{key: "compress", value: "true"}); !slices.Contains(r.whole, one) {
@@ -184,11 +195,23 @@ func (v *caddySite) rule(d directive, w where) bool {
 			}
 		})
 	case "uri":
-		return w.strip && slices.Contains(d.args, "strip_prefix")
+		return w.strips(d)
 	default:
 		return false
 	}
 	return true
+}
+
+// checkMatcher names a change that was meant for requests which an app file cannot tell from others.
+func (v *caddySite) checkMatcher(d directive, w where) {
+	switch {
+	case w.part != "" && d.name == "request_body":
+		v.notes.open(d, "%s", w.part)
+	case w.part != "":
+		v.notes.add(d, "%s", w.part)
+	case len(w.in)+len(w.out) > 0:
+		v.notes.add(d, "it holds for clients of all addresses now; tell them apart in the app")
+	}
 }
 
 // refused reads what keeps clients out; false for an answer.
@@ -203,16 +226,15 @@ func (v *caddySite) refused(d directive, w where, args []string) bool {
 	case d.name == "respond" && (len(args) == 0 || !refuses(code) || !slices.Contains(args, code)):
 		return false
 	case w.part != "":
-		w.part = ""
-		v.notes.add(d, whyClosed)
-		v.later = append(v.later, overlay{w, func(r *rules) { r.closed = d.name }})
-	case w.everything() || w.nested && slices.Equal(w.paths, []string{"/"}) && len(w.in)+len(w.out) == 0: // what no app has is refused anyway
+		v.shut(d, w)
+	case w.everything() && !w.shadows && slices.Equal(w.hosts, v.hosts): // what no app has is refused anyway
+		v.seen.refusals = append(v.seen.refusals, refusal{v.hosts, d})
 	default:
 		allow, deny := w.out, w.in
 		if len(allow)+len(deny) == 0 {
 			deny = []string{"all"}
 		}
-		v.later = append(v.later, overlay{w, func(r *rules) { r.allow, r.deny = allow, deny }})
+		v.later = append(v.later, overlay{w, func(r *rules) { v.restrict(d, r, allow, deny) }})
 	}
 	return true
 }
@@ -252,6 +274,8 @@ func (v *caddySite) header(d directive, to *fields, line []string) {
 		value = line[1]
 	}
 	switch gone, ok := strings.CutPrefix(name, "-"); {
+	case strings.Contains(name, "*"):
+		v.notes.add(d, "patterns are not available; name each field in the app")
 	case !goodField(strings.TrimPrefix(name, "-"), strings.ReplaceAll(value, "{", ""), false):
 		v.notes.add(d, whyField)
 	case ok:
@@ -269,9 +293,8 @@ func (s *site) overlay(o overlay) {
 		r := rules{maxBody: -1}
 		o.change(&r)
 		s.spots = append(s.spots, spot{names: strings.Join(o.names, " "), keys: r.entries(), at: s.from})
-		return
 	}
-	if o.part != "" || len(o.hosts) > 0 && !slices.Equal(o.hosts, s.hosts) {
+	if o.part != "" || len(o.names) > 0 && !o.either {
 		return
 	}
 	for _, p := range o.paths {
@@ -281,16 +304,16 @@ func (s *site) overlay(o overlay) {
 			r := &s.routes[i]
 			switch {
 			case r.path == p || covers(p, r.path):
-				found = found || r.path == p
+				found = found || r.path == p && r.part == ""
 				o.change(&r.rules)
-			case covers(r.path, p) && (around == nil || covers(around.path, r.path)):
+			case r.part == "" && covers(r.path, p) && (around == nil || covers(around.path, r.path)):
 				around = r
 			}
 		}
 		if !found && around != nil {
 			own := *around
 			own.path = p
-			own.rules.answers, own.rules.asked, own.rules.whole = slices.Clone(own.rules.answers), slices.Clone(own.rules.asked), slices.Clone(own.rules.whole)
+			own.rules = own.rules.clone()
 			o.change(&own.rules)
 			s.routes = append(s.routes, own)
 		}
@@ -315,6 +338,12 @@ func (v *caddySite) files(d directive, w where) {
 				}
 			}
 			v.later = append(v.later, overlay{where{names: names}, func(r *rules) { r.deny = []string{"all"} }})
+		case "browse":
+			v.notes.know(c, knowListing)
+		default:
+			if !listed(harmlessOfFiles, c.name) {
+				v.notes.add(c, whyUnknown)
+			}
 		}
 	}
 	if !strings.HasPrefix(w.root, "/") || strings.Contains(w.root, "{") {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -36,8 +35,8 @@ func Read(o Source) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
-		ending := strings.ToLower(filepath.Ext(path))
-		if strings.HasPrefix(strings.TrimSpace(text), "<") || slices.Contains([]string{".js", ".cjs", ".mjs", ".json", ".yaml", ".yml"}, ending) {
+		ofApps := listed(".js .cjs .mjs .json .yaml .yml", strings.ToLower(filepath.Ext(path)))
+		if strings.HasPrefix(strings.TrimSpace(text), "<") || ofApps {
 			return Result{}, foreign(path)
 		}
 		var more []directive
@@ -63,7 +62,7 @@ func Read(o Source) (Result, error) {
 	if len(apps) == 0 {
 		return out, fmt.Errorf("%s has no site that an app could answer; name the file with its server or its reverse_proxy", o.Path)
 	}
-	out.File = text(o.Path, apps)
+	out.File = text(o.Path, apps, s.notes.lost)
 	return out, nil
 }
 

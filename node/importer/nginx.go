@@ -22,7 +22,7 @@ type nginx struct {
 
 // around is what the server blocks of a configuration share.
 type around struct {
-	zones   map[string]directive // limit_req_zone by its name
+	zones   map[string]directive // limit_req_zone and limit_conn_zone by their names
 	folder  string               // which relative names start from
 	missing []string             // files that are named already
 }
@@ -48,7 +48,7 @@ func heirloom(name string) string {
 		return "more_set_input_headers"
 	case "allow", "auth_basic", "auth_basic_user_file", "satisfy", "add_header", "expires", "more_set_headers", "proxy_hide_header", "proxy_set_header", "more_set_input_headers",
 		"error_page", "client_max_body_size", "proxy_read_timeout", "limit_req", "limit_conn", "gzip", "ssl_verify_client", "ssl_client_certificate", "set_real_ip_from",
-		"proxy_intercept_errors", "internal":
+		"proxy_intercept_errors", "internal", "ssl_trusted_certificate", "ssl_verify_depth", "ssl_crl", "ssl_ocsp", "real_ip_header":
 		return name
 	}
 	if slices.Contains(strings.Fields(closing), name) {
@@ -74,6 +74,19 @@ func (s scope) with(block []directive) scope {
 		case "set":
 			if name, value := d.arg(0), s.filled(d.arg(1)); strings.HasPrefix(name, "$") && len(name) > 1 && len(value) < maxWord {
 				s.vars[name] = value
+			}
+		}
+	}
+	for _, d := range block {
+		if d.name != "if" {
+			continue
+		}
+		if guardsAccess(d) {
+			s.said[closers] = append(slices.Clone(s.said[closers]), d)
+		}
+		for _, c := range d.block {
+			if c.name == "set" { // its value depends on the request
+				delete(s.vars, c.arg(0))
 			}
 		}
 	}
@@ -147,8 +160,10 @@ func (n *nginx) rest(d directive) {
 		n.notes.add(d, "clients' connections are kept for %d s without a request; for more: meshnode set keepalive_timeout=%ds", keptSeconds, kept)
 		return
 	}
+	if judged, ok := judgeNginxArgs(d); ok {
+		r = judged
+	}
 	switch {
-	case known && r.why == "" || known && (d.arg(0) == "off" || d.arg(0) == "none"):
 	case d.name == "include":
 		if !slices.Contains(n.around.missing, d.arg(0)) {
 			n.around.missing = append(n.around.missing, d.arg(0))
@@ -156,10 +171,10 @@ func (n *nginx) rest(d directive) {
 		}
 	case !known:
 		n.notes.add(d, whyUnknown)
-	case r.done:
+	case r.done && r.matters(d):
 		n.notes.know(directive{name: d.name, at: d.at}, "%s", r.why)
 	default:
-		n.notes.add(d, "%s", r.why)
+		n.notes.tell(d, r)
 	}
 }
 
@@ -190,7 +205,7 @@ func (n *nginx) findUpstreams(all []directive) {
 		if d.name == "upstream" {
 			n.upstream(d)
 		}
-		if d.name == "limit_req_zone" {
+		if d.name == "limit_req_zone" || d.name == "limit_conn_zone" {
 			for _, word := range d.args {
 				if name, ok := strings.CutPrefix(word, "zone="); ok {
 					name, _, _ = strings.Cut(name, ":")
@@ -216,6 +231,9 @@ func (n *nginx) upstream(u directive) {
 			}
 			addrs = append(addrs, addr)
 			for _, word := range d.more() {
+				if strings.HasPrefix(word, "max_conns=") {
+					n.notes.add(d, whyMaxConnections)
+				}
 				if word == "backup" || strings.HasPrefix(word, "weight=") && word != "weight=1" {
 					n.notes.know(d, "each request goes to the worker that is least busy, so %s has no meaning", shown(word))
 				}

@@ -3,6 +3,7 @@ package importer
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -203,6 +204,11 @@ func (p *nginxParser) directive(name nginxWord) (directive, error) {
 	}
 }
 
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
 // include reads the files that a directive names. Those that come with NGINX hold nothing that matters here, and may be missing: people copy their own
 // files alone.
 func (p *nginxParser) include(d directive) ([]directive, error) {
@@ -211,6 +217,13 @@ func (p *nginxParser) include(d directive) ([]directive, error) {
 		return nil, d.at.locate(err)
 	}
 	var out []directive
+	if folder := filepath.Dir(d.arg(0)); len(paths) == 0 && !strings.Contains(folder, "modules") {
+		// An empty folder is usual. One that was not copied may have held access rules.
+		there, _ := p.files.found(p.files.folder, directive{args: []string{folder}})
+		if len(there) == 1 && !exists(there[0]) {
+			out = append(out, d)
+		}
+	}
 	for _, path := range paths {
 		more, err := p.files.nginxFile(path)
 		if errors.Is(err, fs.ErrNotExist) {

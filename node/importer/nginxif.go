@@ -10,9 +10,29 @@ import (
 // filters are conditions on values that any client can forge: they keep out robots and mistakes, and guard nothing.
 var filters = regexp.MustCompile(`\$(http_user_agent|request_method|request_uri|uri|args|arg_\w+|query_string|http_referer|invalid_referer|bad_\w+|http_x_forwarded_proto|https|scheme|host|http_host|http_upgrade|http_accept\w*|http_origin|http_cookie|is_mobile|content_type|request_filename|document_root\S*|remote_user)`)
 
+// secretTests are conditions that demand a value which a client must know, or a user's name.
+var secretTests = regexp.MustCompile(`\$remote_user|\$(arg_\w+|args|query_string|http_cookie)\s*!`)
+
+// guardsAccess reports whether an if refuses clients by something that they cannot choose freely.
+func guardsAccess(d directive) bool {
+	test := strings.Join(d.args, " ")
+	return rejects(d) && (!filters.MatchString(test) || secretTests.MatchString(test))
+}
+
+// rejects reports whether an if answers with a client error.
+func rejects(d directive) bool {
+	return slices.ContainsFunc(d.block, func(c directive) bool { return c.name == "return" && strings.HasPrefix(c.arg(0), "4") })
+}
+
 // condition reads an if. Conditions that Certbot writes, and others that lead to https, say what happens by itself. It reports whether the requests of the location have been given to a program.
 func (v *server) condition(d directive, s scope, l location) (done bool) {
 	test := strings.Trim(strings.Join(d.args, " "), "() ")
+	if rejects(d) {
+		if !guardsAccess(d) { // otherwise guards closes the part
+			v.notes.open(d, whyIf)
+		}
+		return false
+	}
 	for _, c := range d.block {
 		to := c.last()
 		switch m := otherSite.FindStringSubmatch(to); {
@@ -25,10 +45,7 @@ func (v *server) condition(d directive, s scope, l location) (done bool) {
 				v.program(l, v.behind(to, s.root), s, s)
 				done = true
 			}
-		case c.name == "break" || c.name == "set" || c.name == "access_log" || c.name == "expires" || strings.Contains(test, "$request_filename") && c.name != "return":
-		case c.name == "return" && refuses(c.arg(0)) && !filters.MatchString(test):
-			v.bar(l, d)
-			return done
+		case c.name == "break" || c.name == "set" || c.name == "access_log" || c.name == "expires":
 		case strings.Contains(test, "document_root") && strings.Contains(test, "-f"):
 			v.notes.know(d, "meshnode stop shows the page in maintenance_page")
 			return done
@@ -44,13 +61,6 @@ func (v *server) condition(d directive, s scope, l location) (done bool) {
 		}
 	}
 	return done
-}
-
-// bar keeps all clients out of a location, until the operator has decided what a condition did.
-func (v *server) bar(l location, d directive) {
-	r := rules{maxBody: -1}
-	v.shut(&r, d)
-	v.routes = append(v.routes, route{path: l.path, rules: r, from: d})
 }
 
 var hostTest = regexp.MustCompile(`^\$(?:host|http_host)\s*(!?=|!?~\*?)\s*"?'?(\S+?)'?"?$`)

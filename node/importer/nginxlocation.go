@@ -37,6 +37,7 @@ func (v *server) locations(block []directive, s scope) {
 		}
 		for _, l := range v.begins(d) {
 			if v.ours(l) {
+				skipLocation(v, l, s)
 				continue
 			}
 			rooted = rooted || l.path == "/" && l.part == "" && l.names == ""
@@ -109,7 +110,7 @@ func (v *server) begins(d directive) []location {
 
 // location reads what becomes of the requests of one location. around is the scope that it stands in.
 func (v *server) location(l location, s, around scope) {
-	done := false
+	done, before := false, len(v.routes)+len(v.spots)
 	for _, c := range l.from.block {
 		if c.name == "rewrite" && v.rewritten(c, strings.Trim(l.path, "=*")) {
 			l.strip = true
@@ -126,6 +127,9 @@ func (v *server) location(l location, s, around scope) {
 		switch c.name {
 		case "proxy_pass":
 			done = true
+			if s.tries.name != "" {
+				v.notes.add(s.tries, "the app gets every request here with its path as it came; have it look for these files")
+			}
 			if to, with := v.service(c, s); to != nil {
 				v.program(v.stripped(l, c, with), to, s, around)
 			}
@@ -151,10 +155,20 @@ func (v *server) location(l location, s, around scope) {
 	if !done {
 		v.served(l, s, around)
 	}
+	returns := slices.ContainsFunc(l.from.block, func(c directive) bool { return c.name == "return" }) // before access is checked
+	if len(v.routes)+len(v.spots) == before && !returns {
+		keepGuards(v, l, s, around)
+	}
+	v.nestedLocations(l, s)
+}
+
+func (v *server) nestedLocations(l location, s scope) {
 	for _, c := range l.from.block {
 		if c.name == "location" {
 			for _, inner := range v.begins(c) {
-				if !v.ours(inner) {
+				if v.ours(inner) {
+					skipLocation(v, inner, s)
+				} else {
 					v.location(inner, s.with(c.block), s)
 				}
 			}
@@ -189,11 +203,15 @@ func (v *server) add(l location, to *service, r rules, around scope) {
 		}
 		l.part = ""
 	}
+	if l.part != "" && r.rate != v.rules(around).rate {
+		v.notes.open(l.from, "%s", l.part)
+		return
+	}
 	if l.part != "" {
 		v.notes.know(l.from, "what it sets for these paths is left out; they are answered as all others")
 		return
 	}
-	v.spots = append(v.spots, spot{names: l.names, to: to, keys: keys, at: l.from})
+	v.spots = append(v.spots, spot{names: l.names, to: to, keys: keys, at: l.from, guards: r.guarded()})
 }
 
 // stripped finds out what the app gets of the path.
@@ -260,7 +278,7 @@ func (v *server) served(l location, s, around scope) {
 	s.tries = fallback(s)
 	last := s.tries.last()
 	if named, ok := v.named[last]; ok {
-		inner := s.with(named.block)
+		inner := s.enterNamed(named)
 		for _, c := range named.block {
 			if c.name != "proxy_pass" && c.name != "uwsgi_pass" {
 				v.rest(c)
@@ -296,6 +314,9 @@ func (v *server) served(l location, s, around scope) {
 	case !strings.HasPrefix(s.root, "/"):
 		v.notes.add(directive{name: "root", args: []string{s.root}, at: l.from.at}, whyFolder)
 	case l.part != "" && !r.guarded(): // the files belong to the site, and are found without it
+		if r.rate != v.rules(around).rate {
+			v.notes.open(l.from, "%s", l.part)
+		}
 	default:
 		to := v.sites.folder(path.Clean(s.root))
 		to.scripts = to.scripts || v.scripts()

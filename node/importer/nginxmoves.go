@@ -139,6 +139,8 @@ func (v *server) rewritten(d directive, path string) (strips bool) {
 		path != "/" && (to == "/$1" || to == "$1") && slices.Contains(names, path[1:]+"*"): // without ^
 		v.notes.know(d, "%s alone reaches the app as /", path)
 		return true
+	case holds(v.block, "proxy_pass"):
+		v.rest(d)
 	case whole.MatchString(pattern) && strings.HasSuffix(to, ".html"): // one page for all paths, which files reads
 	case strings.Contains(to, ".php"): // which the scripts are
 	default:

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -27,6 +28,13 @@ func (v *server) guards(s scope, r *rules) {
 	var all []judgement
 	for _, d := range s.said["allow"] {
 		all = append(all, judgement{d.arg(0), d.name == "allow"})
+		switch _, readable := networkOf(d.arg(0)); {
+		case readable || d.arg(0) == "all" || d.arg(0) == "unix:":
+		case d.name == "deny":
+			v.shut(r, d)
+		default:
+			v.notes.add(d, "this is no address or network; write the one that is meant into allow of the app")
+		}
 	}
 	r.allow, r.deny = lists(all)
 	if realm := s.last("auth_basic"); realm.name != "" && realm.arg(0) != "off" {
@@ -45,6 +53,9 @@ func (v *server) guards(s scope, r *rules) {
 		if d := s.last(name); d.name != "" && d.arg(0) != "off" {
 			v.shut(r, d)
 		}
+	}
+	for _, d := range s.said[closers] {
+		v.shut(r, d)
 	}
 	switch inside := v.inside(); {
 	case inside == nil:
@@ -67,6 +78,9 @@ func (v *server) listens() directive {
 	return v.block[slices.IndexFunc(v.block, func(d directive) bool { return d.name == "listen" })]
 }
 
+// sharedSpace is not routed on the Internet (RFC 6598). VPNs take their addresses from it.
+const sharedSpace = "100.64.0.0/10"
+
 // inside are the networks that reach a server which does not listen on public addresses; none where only a socket's programs do, and nil where all do.
 func (v *server) inside() []string {
 	out := []string{}
@@ -81,6 +95,8 @@ func (v *server) inside() []string {
 			}
 		case ok && a.Addr().IsPrivate():
 			out = append(out, "127.0.0.0/8", "::1", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+		case ok && netip.MustParsePrefix(sharedSpace).Contains(a.Addr()):
+			out = append(out, "127.0.0.0/8", "::1", sharedSpace)
 		default:
 			return nil
 		}
@@ -172,41 +188,64 @@ func expires(d directive) (string, bool) {
 
 // sentAnyway are fields that apps get in any case, with the values that NGINX gives them.
 func sentAnyway() map[string]string {
-	return map[string]string{"host": "$host $http_host $host:$server_port $server_name $proxy_host", "connection": "upgrade keep-alive $connection_upgrade $http_connection close", "upgrade": "$http_upgrade websocket",
-		"x-real-ip": "$remote_addr $realip_remote_addr", "x-forwarded-for": "$proxy_add_x_forwarded_for $remote_addr", "x-forwarded-proto": "$scheme $http_x_forwarded_proto",
-		"x-forwarded-host": "$host $http_host $server_name $host:$server_port", "x-forwarded-port": "$server_port", "x-forwarded-server": "$host $hostname", "x-nginx-proxy": "true", "x-request-id": "$request_id",
-		"x-request-start": "t=${msec} $msec t=$msec", "x-queue-start": "t=${msec} $msec t=$msec", "expect": "", "te": "", "proxy": ""}
+	return map[string]string{
+		"host": "$host $http_host $host:$server_port $server_name", "upgrade": "$http_upgrade websocket",
+		"x-real-ip": "$remote_addr $realip_remote_addr", "x-forwarded-for": "$proxy_add_x_forwarded_for $remote_addr",
+		"x-forwarded-proto": "$scheme", "x-forwarded-host": "$host $http_host $server_name $host:$server_port",
+		"x-forwarded-port": "$server_port", "x-request-id": "$request_id",
+	}
+}
+
+// isIdentity reports whether a value says who the client is. The app trusts such a field, so clients must not be able to send it.
+func isIdentity(value string) bool {
+	return slices.ContainsFunc(strings.Fields("$ssl_client_ $remote_ auth.user tls.client tls_client {remote {client_ip"),
+		func(part string) bool { return strings.Contains(value, part) })
 }
 
 // asked reads what is changed in requests.
 func (v *server) asked(s scope, r *rules) {
-	usual := sentAnyway()
-	for _, d := range slices.Concat(s.said["proxy_set_header"], s.said["more_set_input_headers"], s.said["more_clear_input_headers"]) {
-		name, value := d.arg(0), s.filled(d.arg(1))
-		if strings.HasPrefix(d.name, "more_") {
-			name, value, _ = strings.Cut(d.arg(0), ":")
-			value = strings.TrimSpace(value)
-		}
-		lower := strings.ToLower(name)
-		values, known := usual[lower]
-		_, fixed := v.constants()[lower]
-		switch {
-		case known && (value == "" || slices.Contains(strings.Fields(values), value)), lower == "connection", lower == "upgrade":
-		case fixed && v.constants()[lower] == value: // as the servers say it
-		case value == "$http_"+strings.ReplaceAll(lower, "-", "_"): // as it comes
-		case strings.Contains(v.constant(value), "$ssl_client_"):
-			v.notes.add(d, "the app gets the client's certificate in Client-Cert")
-		case strings.Contains(v.constant(value), "$remote_user"):
-			v.notes.add(d, "the app gets the name of the user in Authorization alone")
-		case strings.Contains(v.constant(value), "$"):
-			v.notes.add(d, "the app gets no %s; have it take X-Real-IP, X-Request-Id, or X-Forwarded-For, -Proto, -Host or -Port", shown(name))
-		case !goodField(name, v.constant(value), true):
-			v.notes.add(d, whyField)
-		default:
-			if r.asked.set(name, v.constant(value)); value == "" && lower != "accept-encoding" && lower != "authorization" {
-				v.notes.know(d, knowCleared)
+	for _, d := range s.said["proxy_set_header"] {
+		v.requestField(d, r, d.arg(0), s.filled(d.arg(1)))
+	}
+	for _, d := range s.said["more_set_input_headers"] {
+		for _, line := range d.args {
+			if strings.HasPrefix(line, "-") || strings.Contains(line, "*") && d.name == "more_clear_input_headers" {
+				v.notes.add(d, "options and patterns are not available; write each field into request_headers of the app")
+				break
 			}
+			name, value, _ := strings.Cut(line, ":")
+			v.requestField(d, r, name, s.filled(strings.TrimSpace(value)))
 		}
+	}
+}
+
+// requestField reads a change to one field of requests.
+func (v *server) requestField(d directive, r *rules, name, value string) {
+	lower, constant := strings.ToLower(name), v.constant(value)
+	values, usual := sentAnyway()[lower]
+	switch {
+	case listed(values, value), lower == "connection", value == "" && listed("expect te proxy", lower):
+	case value != "" && v.constants()[lower] == value: // as the servers say it
+	case usual && (value == "" || value == "$proxy_host" || value == "$http_x_forwarded_proto" || lower == "upgrade"):
+		v.notes.know(d, "the app gets %s for the request as it came, unless trusted_proxies names its sender", shown(name))
+	case listed("x-forwarded-server x-nginx-proxy x-request-start x-queue-start", lower):
+		v.notes.know(d, "the app gets no %s", shown(name))
+	case !usual && value == "$http_"+strings.ReplaceAll(lower, "-", "_"): // as it comes
+	case strings.Contains(constant, "$ssl_client_"):
+		v.notes.add(d, "the app gets the client's certificate in Client-Cert")
+	case strings.Contains(constant, "$remote_user"):
+		v.notes.add(d, "the app gets the name of the user in Authorization alone")
+	case strings.Contains(constant, "$"):
+		v.notes.add(d, "the app gets no %s; have it take X-Real-IP, X-Request-Id, or X-Forwarded-For, -Proto, -Host or -Port", shown(name))
+	case !goodField(name, constant, true):
+		v.notes.add(d, whyField)
+	default:
+		if r.asked.set(name, constant); value == "" && lower != "accept-encoding" && lower != "authorization" {
+			v.notes.know(d, knowCleared)
+		}
+	}
+	if !usual && isIdentity(value) && goodField(name, "", true) {
+		r.asked.set(name, "")
 	}
 }
 
@@ -227,6 +266,9 @@ func (v *server) limits(s scope, r *rules) {
 	if d.name == "" {
 		return
 	}
+	for _, other := range s.said["limit_req"][:len(s.said["limit_req"])-1] {
+		v.notes.open(other, "a part has one rate_limit, made of its last limit_req; choose the one that matters")
+	}
 	burst, zone := 0, directive{}
 	for _, word := range d.args {
 		if n, ok := strings.CutPrefix(word, "burst="); ok {
@@ -239,7 +281,7 @@ func (v *server) limits(s scope, r *rules) {
 	number, unit, _ := strings.Cut(strings.TrimPrefix(zone.last(), "rate="), "r/")
 	rate, err := strconv.Atoi(number)
 	if key := zone.arg(0); err != nil || rate < 1 || !strings.Contains(key, "remote_addr") && !strings.Contains(key, "forwarded_for") {
-		v.notes.add(d, "requests are counted for each client address alone; write rate_limit: 100/m into the app, with your numbers")
+		v.notes.open(d, "requests are counted for each client address alone; write rate_limit: 100/m into the app, with your numbers")
 		return
 	}
 	each := 1 / float64(rate)
@@ -255,22 +297,10 @@ func (v *server) whole(s scope, r *rules) {
 	if s.last("gzip").arg(0) == "on" {
 		add("compress", "true")
 	}
-	var trusted []string
-	for _, d := range s.said["set_real_ip_from"] {
-		if _, ok := networkOf(d.arg(0)); ok {
-			trusted = append(trusted, d.arg(0))
-		}
-	}
-	if len(trusted) > 0 {
-		add("trusted_proxies", list(trusted))
-	}
+	trustProxies(v, s, r)
 	if v.clients.proxied {
 		add("proxy_protocol", "true")
 	}
-	if on := s.last("ssl_verify_client").arg(0); on == "on" {
-		add("client_ca", quoted(s.filled(s.last("ssl_client_certificate").arg(0))))
-	}
-	if n, err := strconv.Atoi(s.last("limit_conn").last()); err == nil && n > 0 {
-		add("limits", fmt.Sprintf("{ connections_per_client: %d }", n))
-	}
+	verifyClients(v, s, r)
+	limitConnections(v, s, r)
 }

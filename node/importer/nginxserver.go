@@ -90,6 +90,10 @@ func (v *server) finish() {
 	if v.clients.proxied && len(v.scope.said["set_real_ip_from"]) == 0 {
 		v.notes.add(directive{name: "listen", args: []string{"proxy_protocol"}, at: v.from.at}, "write into the app who may say so: trusted_proxies: [10.0.0.0/8], with your network")
 	}
+	if d := v.scope.last("ssl_reject_handshake"); d.arg(0) == "on" && len(v.routes) == 0 {
+		v.notes.know(d, "requests for a name that no app has get 404, if the client accepts a certificate of the cluster")
+		v.seen.refusals = append(v.seen.refusals, refusal{v.hosts, d})
+	}
 	v.sites.seen.rest = v.sites.seen.rest || len(v.hosts) == 0 || len(v.routes) == 0 && v.sendsTo == "" && !v.clients.redirects && holdsArg(v.block, "listen", "default_server")
 	if len(v.routes) > 0 || len(v.moves) > 0 || v.sendsTo != "" {
 		v.all = append(v.all, v.site)
@@ -102,6 +106,9 @@ func (v *server) listen(d directive) {
 	v.clients.https = v.clients.https || slices.Contains(d.args, "ssl") || port == "443"
 	if strings.Trim(port, "0123456789") == "" && port != "" && port != "80" && port != "443" {
 		v.notes.add(d, whyPort)
+	}
+	if a, ok := networkOf(listenHost(d.arg(0))); ok && !a.Addr().IsUnspecified() && !hidden(d.arg(0)) && v.inside() == nil {
+		v.notes.know(d, knowAllAddresses)
 	}
 	if slices.Contains(d.args, "quic") {
 		v.notes.know(directive{name: "quic", at: d.at}, knowHTTP3)
@@ -218,7 +225,8 @@ func (v *server) answer(d directive, l location) {
 		} else if !only {
 			v.notes.know(d, "%s and all below it is redirected, and %s-more is not", path, path)
 		}
-	case refuses(code) && l.path == "/" && l.names == "": // a name that no app has is refused anyway
+	case refuses(code) && l.path == "/" && l.names == "" && l.part == "": // a name that no app has is refused anyway
+		v.seen.refusals = append(v.seen.refusals, refusal{v.hosts, d})
 	case refuses(code):
 		v.close(l)
 	default:

@@ -7,40 +7,47 @@ import (
 )
 
 // closing are the directives of NGINX that keep clients out in a way that no key has: what they guard stays closed until the operator has set the access rules.
-const closing = "auth_request auth_jwt auth_jwt_require auth_digest auth_ldap auth_pam limit_except access_by_lua_block access_by_lua_file js_access"
+const closing = "auth_request auth_jwt auth_jwt_require auth_digest auth_ldap auth_pam limit_except access_by_lua_block " +
+	"access_by_lua_file js_access access_by_lua auth_oidc auth_require secure_link secure_link_secret ssl_reject_handshake"
+
+// harmlessInNginx are the directives that get no note: they neither restrict access nor change what the app receives.
+const harmlessInNginx = `
+	accept_mutex access_log aio charset client_body_buffer_size client_body_temp_path client_body_timeout client_header_buffer_size
+	client_header_timeout connection_pool_size daemon default_type directio error_log etag events if_modified_since keepalive
+	keepalive_requests keepalive_time keepalive_timeout large_client_header_buffers least_conn least_time lingering_close load_module
+	log_format log_not_found log_subrequest master_process multi_accept open_file_cache open_file_cache_errors
+	open_file_cache_min_uses open_file_cache_valid pcre_jit pid port_in_redirect postpone_output proxy_buffer_size proxy_buffering
+	proxy_buffers proxy_busy_buffers_size proxy_cache_bypass proxy_connect_timeout proxy_ignore_headers proxy_headers_hash_bucket_size
+	proxy_headers_hash_max_size proxy_max_temp_file_size proxy_next_upstream proxy_next_upstream_timeout proxy_next_upstream_tries
+	proxy_no_cache proxy_socket_keepalive proxy_temp_file_write_size proxy_temp_path random read_ahead recursive_error_pages
+	reset_timedout_connection resolver resolver_timeout rewrite_log sendfile sendfile_max_chunk send_timeout server_name_in_redirect
+	server_names_hash_bucket_size server_names_hash_max_size server_tokens ssl_buffer_size ssl_certificate_key ssl_dhparam
+	ssl_early_data ssl_prefer_server_ciphers ssl_session_cache ssl_session_tickets ssl_session_timeout ssl_stapling
+	ssl_stapling_verify state tcp_nodelay tcp_nopush thread_pool timer_resolution types types_hash_bucket_size types_hash_max_size
+	user variables_hash_bucket_size variables_hash_max_size worker_connections worker_cpu_affinity worker_priority worker_processes
+	worker_rlimit_nofile worker_shutdown_timeout zone env map charset_types ssl_certificate absolute_redirect proxy_send_timeout
+	proxy_intercept_errors fail_timeout max_fails health_check check queue break proxy_buffer fastcgi_hide_header proxy_pass_header
+	chunked_transfer_encoding client_body_in_single_buffer directio_alignment keepalive_disable keepalive_min_timeout lingering_time
+	lingering_timeout max_ranges msie_padding msie_refresh output_buffers request_pool_size send_lowat subrequest_output_buffer_size
+	http2_max_concurrent_streams http2 http2_chunk_size http2_body_preread_size http2_idle_timeout http2_max_field_size
+	http2_max_header_size http2_max_requests http2_push_preload http2_recv_buffer_size http2_recv_timeout proxy_force_ranges
+	proxy_ssl_trusted_certificate proxy_ssl_ciphers proxy_ssl_verify_depth proxy_ssl_crl ssl_session_ticket_key ssl_password_file
+	ssl_stapling_file ssl_stapling_responder uninitialized_variable_warn log_by_lua_block lua_shared_dict lua_package_cpath
+	working_directory worker_aio_requests ssl_engine debug_connection worker_rlimit_core more_set_headers_types ancient_browser
+	modern_browser userid_expires concat_max_files`
 
 // nginxReasons has every directive of NGINX that people use, with what is said of it. Directives without a reason are read elsewhere, happen by themselves, or have no meaning here.
 func nginxReasons() reasons {
 	r := reasons{}
-	r.because(`accept_mutex access_log aio charset client_body_buffer_size client_body_temp_path client_body_timeout client_header_buffer_size
-		client_header_timeout connection_pool_size daemon default_type directio error_log etag events if_modified_since ignore_invalid_headers index
-		keepalive keepalive_requests keepalive_time keepalive_timeout large_client_header_buffers least_conn least_time lingering_close load_module
-		log_format log_not_found log_subrequest master_process merge_slashes multi_accept ntlm open_file_cache open_file_cache_errors
-		open_file_cache_min_uses open_file_cache_valid pcre_jit pid port_in_redirect postpone_output proxy_buffer_size proxy_buffering proxy_buffers
-		proxy_busy_buffers_size proxy_cache_bypass proxy_connect_timeout proxy_ignore_headers proxy_headers_hash_bucket_size proxy_headers_hash_max_size proxy_http_version
-		proxy_ignore_client_abort proxy_max_temp_file_size proxy_next_upstream proxy_next_upstream_timeout proxy_next_upstream_tries proxy_no_cache
-		proxy_pass_request_body proxy_pass_request_headers proxy_redirect proxy_request_buffering proxy_socket_keepalive proxy_temp_file_write_size
-		proxy_temp_path random read_ahead recursive_error_pages reset_timedout_connection resolver resolver_timeout rewrite_log sendfile
-		sendfile_max_chunk send_timeout server_name_in_redirect server_names_hash_bucket_size server_names_hash_max_size server_tokens
-		ssl_buffer_size ssl_certificate_key ssl_ciphers ssl_conf_command ssl_dhparam ssl_early_data ssl_ecdh_curve ssl_prefer_server_ciphers
-		ssl_protocols ssl_session_cache ssl_session_tickets ssl_session_timeout ssl_stapling ssl_stapling_verify ssl_trusted_certificate state
-		tcp_nodelay tcp_nopush thread_pool timer_resolution types types_hash_bucket_size types_hash_max_size underscores_in_headers user
-		variables_hash_bucket_size variables_hash_max_size worker_connections worker_cpu_affinity worker_priority worker_processes disable_symlinks
-		worker_rlimit_nofile worker_shutdown_timeout zone env map charset_types ssl_certificate absolute_redirect proxy_send_timeout proxy_intercept_errors
-		fail_timeout max_fails health_check check queue break proxy_buffer fastcgi_hide_header proxy_pass_header proxy_cookie_flags
-		chunked_transfer_encoding auth_delay client_body_in_file_only client_body_in_single_buffer directio_alignment keepalive_disable keepalive_min_timeout lingering_time
-		lingering_timeout max_ranges msie_padding msie_refresh output_buffers request_pool_size send_lowat subrequest_output_buffer_size http2_max_concurrent_streams
-		http2 http2_chunk_size http2_body_preread_size http2_idle_timeout http2_max_field_size http2_max_header_size http2_max_requests http2_push_preload http2_recv_buffer_size
-		http2_recv_timeout proxy_bind proxy_force_ranges proxy_limit_rate proxy_ssl_trusted_certificate proxy_ssl_ciphers proxy_ssl_verify_depth proxy_ssl_crl
-		ssl_session_ticket_key ssl_ocsp ssl_password_file ssl_reject_handshake ssl_stapling_file ssl_stapling_responder uninitialized_variable_warn
-		log_by_lua_block lua_shared_dict lua_package_cpath working_directory worker_aio_requests ssl_engine debug_connection worker_rlimit_core
-		more_set_headers_types ancient_browser modern_browser userid_expires concat concat_max_files pagespeed`, "")
+	r.because(harmlessInNginx, "")
 	r.because(closing+` add_header expires more_set_headers more_clear_headers proxy_hide_header proxy_set_header more_set_input_headers more_clear_input_headers
 		allow deny auth_basic auth_basic_user_file auth_request_set satisfy internal error_page gzip brotli limit_req limit_conn limit_req_zone limit_conn_zone
-		client_max_body_size proxy_read_timeout root try_files set set_real_ip_from real_ip_header real_ip_recursive
-		ssl_verify_client ssl_client_certificate ssl_verify_depth ssl_crl`, "") // which rules read
+		client_max_body_size proxy_read_timeout root try_files set set_real_ip_from
+		ssl_verify_client ssl_client_certificate ssl_trusted_certificate ssl_verify_depth ssl_crl ssl_ocsp ssl_protocols index
+		secure_link_md5`, "") // which rules read
 	r.because(`gzip_buffers gzip_comp_level gzip_disable gzip_http_version gzip_min_length gzip_proxied gzip_static gzip_types gzip_vary gunzip
-		brotli_comp_level brotli_min_length brotli_static brotli_types limit_req_status limit_conn_status limit_req_log_level limit_conn_log_level limit_req_dry_run
+		brotli_comp_level brotli_min_length brotli_static brotli_types limit_req_status limit_conn_status
+		limit_req_log_level limit_conn_log_level
 		proxy_cache_path proxy_cache_valid proxy_cache_key proxy_cache_use_stale proxy_cache_lock proxy_cache_lock_timeout proxy_cache_methods
 		proxy_cache_min_uses proxy_cache_revalidate proxy_cache_background_update fastcgi_cache_path fastcgi_cache_valid fastcgi_cache_key autoindex_exact_size
 		autoindex_localtime autoindex_format fastcgi_param fastcgi_index fastcgi_split_path_info fastcgi_buffers fastcgi_buffer_size fastcgi_read_timeout fastcgi_intercept_errors
@@ -48,14 +55,13 @@ func nginxReasons() reasons {
 		proxy_ssl_certificate proxy_ssl_certificate_key proxy_ssl_name proxy_ssl_protocols proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify
 		grpc_set_header grpc_read_timeout grpc_send_timeout`, "") // the neighbouring directives say it
 	r.known("proxy_cache fastcgi_cache", "answers are not kept on the server; browsers and CDNs keep them as Cache-Control says")
-	r.known("limit_rate limit_rate_after", "answers go out as fast as clients take them")
+	r.known("limit_rate limit_rate_after proxy_limit_rate", "answers go out as fast as clients take them")
 	r.known("http3 http3_hq quic_retry", knowHTTP3)
 	r.known("autoindex", knowListing)
 	r.because("proxy_cookie_path proxy_cookie_domain", "cookies go out as the app sets them; set their path and domain there")
 	r.known("stub_status", "numbers are at 127.0.0.1:7947/metrics of each server")
 	r.because("add_trailer", whyVariable)
 	r.because("passenger_enabled passenger_app_root passenger_startup_file", "Passenger started the app; write its command into an app of its own")
-	r.because("valid_referers secure_link secure_link_md5 secure_link_secret", whyIf)
 	r.because("dav_methods dav_access dav_ext_methods create_full_put_path image_filter ssi userid", "files are served as they are, and nothing writes them; run a program that does")
 	r.because("rewrite", "the app gets the path as the client sent it; have it answer there")
 	r.because("geo geoip_country geoip_city geoip2", "clients are not told apart by country; a CDN or a firewall does that")
@@ -63,11 +69,12 @@ func nginxReasons() reasons {
 	r.because("grpc_pass", whyGRPC)
 	r.because("stream", "a program that does not speak HTTP needs an app with the keys port and connect; see docs/services.md")
 	r.because("mail", whyOther)
-	r.because("modsecurity modsecurity_rules_file modsecurity_rules", "requests are not searched for attacks; a CDN or another proxy in front does that")
+	r.because("modsecurity_rules_file modsecurity_rules", "requests are not searched for attacks; a CDN or another proxy in front does that")
 	r.because("sub_filter sub_filter_once sub_filter_types body_filter_by_lua_block content_by_lua_block rewrite_by_lua_block js_import js_content perl_set lua_package_path",
 		"nothing is done to requests and answers on their way; do it in the app")
 	r.because("split_clients mirror", "all requests are treated alike; tell them apart in the app")
 	r.because("if", whyIf)
+	addNginxSettings(r)
 	return r
 }
 

@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,7 @@ func (n Note) String() string {
 type notes struct {
 	all   []Note
 	files []string // in the order in which they were read
+	lost  []string // restrictions that the app file does not have, each with its place
 }
 
 // add names what the user is to do.
@@ -33,6 +35,25 @@ func (n *notes) add(d directive, why string, args ...any) { n.keep(d, false, why
 
 // know names a difference that asks for nothing.
 func (n *notes) know(d directive, why string, args ...any) { n.keep(d, true, why, args) }
+
+// open names a restriction that the app file does not have. The file lists it too, as the notes scroll away.
+func (n *notes) open(d directive, why string, args ...any) {
+	n.add(d, why, args...)
+	if one := fmt.Sprintf("%s:%d (%s)", printable(filepath.Base(d.at.file)), d.at.line, shown(d.name)); !slices.Contains(n.lost, one) {
+		n.lost = append(n.lost, one)
+	}
+}
+
+// tell names a directive for a reason, unless the reason is empty or the directive has a harmless value.
+func (n *notes) tell(d directive, r reason) {
+	switch {
+	case !r.matters(d):
+	case r.open:
+		n.open(d, "%s", r.why)
+	default:
+		n.keep(d, r.done, "%s", []any{r.why})
+	}
+}
 
 func (n *notes) keep(d directive, done bool, why string, args []any) {
 	words := d.name
@@ -91,16 +112,30 @@ const (
 	whyPort     = "sites are answered at ports 80 and 443 of every server; lead clients there"
 	whyForeign  = "requests are not passed on to other sites; have the app ask there, or let clients do so"
 
+	whyRealIP         = "the client's address is read from X-Forwarded-For or Forwarded alone; have the proxy in front set one of them"
+	whyTLS12          = "clients with TLS 1.2 are accepted too; if they must not be, end TLS in the app (tls: passthrough)"
+	whyMaxConnections = "write this limit into the app: balance: { max_connections: 100 }, with your number"
+
 	// These ask for nothing.
-	knowHTTP3   = "there is no HTTP/3; clients use HTTP/2"
-	knowCleared = "clients cannot send this field here either"
-	knowListing = "folders are not listed; meshnode serve -ftp does that"
+	knowAllAddresses = "the site is answered at every address of the servers; allow limits who may come"
+	knowCiphers      = "ciphers, curves and ALPN protocols cannot be chosen"
+	knowStreamed     = "the app gets a body as it comes, and may get it in chunks"
+	knowHTTP3        = "there is no HTTP/3; clients use HTTP/2"
+	knowCleared      = "clients cannot send this field here either"
+	knowListing      = "folders are not listed; meshnode serve -ftp does that"
 )
 
 // reason says of a directive what is different; empty for what is the same, happens by itself, or has no meaning here.
 type reason struct {
-	why  string
-	done bool // there is nothing to do
+	why      string
+	done     bool   // there is nothing to do
+	open     bool   // it restricted access, and the app file does not
+	harmless string // first arguments with which it changes nothing
+}
+
+// matters reports whether a directive needs a note for this reason.
+func (r reason) matters(d directive) bool {
+	return r.why != "" && !listed(strings.ToLower(r.harmless), strings.ToLower(d.arg(0)))
 }
 
 type reasons map[string]reason
@@ -108,14 +143,22 @@ type reasons map[string]reason
 // because adds a reason for all names in a text.
 func (r reasons) because(names, why string) {
 	for _, name := range strings.Fields(names) {
-		r[name] = reason{why: why}
+		r[name] = reason{why: why, harmless: "off none"}
 	}
 }
 
 // known adds one that asks for nothing.
 func (r reasons) known(names, why string) {
 	for _, name := range strings.Fields(names) {
-		r[name] = reason{why, true}
+		r[name] = reason{why: why, done: true, harmless: "off none"}
+	}
+}
+
+// unless adds a reason for directives that matter with any value but the harmless ones.
+func (r reasons) unless(names, harmless string, why reason) {
+	why.harmless = harmless
+	for _, name := range strings.Fields(names) {
+		r[name] = why
 	}
 }
 

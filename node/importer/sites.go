@@ -34,6 +34,8 @@ type route struct {
 	rules rules
 	from  directive // which says it
 	part  string    // why only some requests of the path are meant; empty = all are
+
+	anyCase bool // Caddy matched the path in upper case too
 }
 
 // covers reports whether all paths that begin with b begin with a. A beginning is whole segments, like /api; /api* is all that begins with these letters, and =/api that path alone.
@@ -52,10 +54,11 @@ func covers(a, b string) bool {
 
 // spot is rules for files and folders of certain names, wherever they are.
 type spot struct {
-	names string   // with blanks between them, and stars
-	to    *service // nil = whatever answers
-	keys  []entry
-	at    directive
+	names  string   // with blanks between them, and stars
+	to     *service // nil = whatever answers
+	keys   []entry
+	at     directive
+	guards bool // the keys keep clients out, so they hold whatever answers
 }
 
 // move sends clients of a path elsewhere.
@@ -90,6 +93,8 @@ type sites struct {
 type seen struct {
 	rest  bool // something answers for names that no site has
 	plain bool // something answers in plain text
+
+	refusals []refusal
 }
 
 // program is the service at some addresses: the same for all that name them.

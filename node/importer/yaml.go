@@ -12,10 +12,14 @@ import (
 )
 
 // text is the app file.
-func text(from string, all []app) string {
+func text(from string, all []app, lost []string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Apps for meshnode, from %s. Fill in what is missing behind script, then: meshnode validate meshnode.yaml\n", printable(from))
-	b.WriteString("# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.\napps:\n")
+	b.WriteString("# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.\n")
+	for _, restriction := range lost {
+		fmt.Fprintf(&b, "# Open to everybody until you replace the restriction at %s.\n", restriction)
+	}
+	b.WriteString("apps:\n")
 	for _, a := range all {
 		a.write(&b)
 	}

@@ -1,0 +1,58 @@
+package importer
+
+import (
+	"slices"
+	"strings"
+)
+
+// addNginxSettings adds the directives that restrict access or change what the app receives, and that no key translates.
+func addNginxSettings(r reasons) {
+	const underscores = "request fields with _ in their names are dropped; have clients send them with -, like api-key"
+	r.unless("underscores_in_headers", "off", reason{why: underscores})
+	r.unless("ignore_invalid_headers", "on", reason{why: underscores})
+	r.unless("proxy_pass_request_headers", "on", reason{why: "the app gets the client's fields now; request_headers removes some"})
+	r.unless("proxy_pass_request_body", "on", reason{why: "the app gets the client's body now; have it ignore that"})
+	r.unless("proxy_method proxy_set_body", "", reason{why: "the app gets the method and the body that the client sent; handle them there"})
+	r.unless("client_body_in_file_only", "off", reason{why: "bodies are not written to files; have the app read them from the request"})
+	r.unless("real_ip_header", "X-Forwarded-For proxy_protocol", reason{why: whyRealIP})
+	r.unless("proxy_redirect", "off default", reason{why: "redirects go out as the app makes them; have it use Host and X-Forwarded-Proto"})
+	r.unless("proxy_cookie_flags", "off", reason{why: "cookies go out as the app sets them; set their flags there"})
+	r.unless("limit_req_dry_run limit_conn_dry_run", "off", reason{why: "the limits are enforced now; take them out if they were a trial"})
+	r.unless("ntlm", "", reason{why: "clients share the connections to the app, so NTLM does not work; use another kind of login"})
+	r.unless("ssl_conf_command", "", reason{why: "OpenSSL is not used; see whether this setting kept clients out"})
+	r.unless("pagespeed concat", "off", reason{why: "answers and files go out as they are; do it in the app"})
+
+	r.unless("merge_slashes", "on", reason{why: "//a gets the app and the rules of /a, and reaches the app as it came", done: true})
+	r.unless("proxy_http_version", "1.1", reason{why: "the app gets requests in HTTP/1.1", done: true})
+	r.unless("proxy_request_buffering", "off", reason{why: knowStreamed, done: true})
+	r.unless("proxy_ignore_client_abort", "off", reason{why: "a request may be cut off when its client leaves", done: true})
+	r.unless("proxy_bind", "off", reason{why: "the source address cannot be chosen; the app finds the client's in X-Real-IP", done: true})
+	r.unless("real_ip_recursive", "on", reason{why: "X-Forwarded-For is read back to the last address that is not trusted", done: true})
+	r.unless("ssl_ciphers ssl_ecdh_curve", "auto", reason{why: knowCiphers, done: true})
+	r.unless("auth_delay", "0 0s", reason{why: "a wrong password is answered without this delay; rate_limit slows guessing", done: true})
+
+	r.unless("disable_symlinks", "off", reason{why: "links are followed as the app's user; remove them from root", open: true})
+	r.unless("valid_referers", "", reason{why: "requests with any Referer are answered; check it in the app", open: true})
+	r.unless("modsecurity", "off", reason{why: "requests are not searched for attacks; a proxy in front can do that", open: true})
+}
+
+// judgeNginxArgs returns the reason of a directive whose meaning depends on all of its arguments; false for other directives.
+func judgeNginxArgs(d directive) (reason, bool) {
+	has := func(word string) bool { return slices.Contains(d.args, word) }
+	switch d.name {
+	case "ssl_protocols":
+		if !has("TLSv1.2") && has("TLSv1.3") {
+			return reason{why: whyTLS12, open: true}, true
+		}
+		if len(d.args) != 2 || !has("TLSv1.2") || !has("TLSv1.3") {
+			return reason{why: "TLS 1.2 and 1.3 are accepted, and no other versions", done: true}, true
+		}
+		return reason{}, true
+	case "index":
+		if !has("index.html") && !strings.Contains(d.arg(0), ".php") { // fastcgi_pass has its own note
+			return reason{why: "the page of a folder is index.html; rename the file"}, true
+		}
+		return reason{}, true
+	}
+	return reason{}, false
+}
