@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -35,6 +36,20 @@ func (s *Server) makeWay(app, addr string) bool {
 		}
 	}
 	return found
+}
+
+// Move is Listen for a listener that is open on another host of the same port. The new socket shares the port with the old
+// ones, because workers close theirs a moment later. The old listener is closed in any case.
+func Move(s *Server, app, key, network, addr string) (netip.AddrPort, error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	shared := s.makeWay(app, addr)
+	s.Unlisten(app, key)
+	l, err := openListener(s, listenerID{app, key}, network, addr, shared)
+	if err != nil {
+		return netip.AddrPort{}, fmt.Errorf("listen on %s for %s: %w", addr, app, err)
+	}
+	return l.begin()
 }
 
 // Home has the connections of a listener served by the app's workers here, as long as there are any: the app opened it for this server alone.

@@ -28,19 +28,23 @@ const (
 type console struct {
 	in        io.Reader
 	out, errs io.Writer
-	width     int  // columns of the terminal that out is; 0 = it is none, or does not say
-	height    int  // its lines
-	colour    bool // out is a terminal that shows colours
-	typed     bool // somebody types the command line, and reads what comes
-	environ   []string
-	dir       string        // working directory
-	poll      time.Duration // between two looks at a change's progress
-	version   string
-	runNode   func(ctx context.Context, s config.Settings, o nodeOptions) error
-	newKey    func() (string, error)
-	boot      boot
-	places    places
+	screenSize
+	colour  bool // out is a terminal that shows colours
+	typed   bool // somebody types the command line, and reads what comes
+	environ []string
+	dir     string        // working directory
+	poll    time.Duration // between two looks at a change's progress
+	version string
+	runNode func(ctx context.Context, s config.Settings, o nodeOptions) error
+	newKey  func() (string, error)
+	boot    boot
+	places  places
+
+	warnedOfOwnPort map[string]bool // apps for which the command has printed that warning before their start
 }
+
+// screenSize is that of the terminal that the output goes to; 0 = it is none, or does not say.
+type screenSize struct{ width, height int }
 
 // nodeOptions are what a node is told beside its settings.
 type nodeOptions struct {

@@ -24,7 +24,7 @@ func unreachable(ctx context.Context, c *console, client *api.Client, o *outcome
 	}
 	why, everywhere := closedDoors(d, o.Nodes)
 	for _, w := range d.Warnings {
-		if w.Sites || w.Standby || w.Exposed {
+		if (w.Sites || w.Standby || w.Exposed) && (w.Remedy != spec.CloseOwnPort || !c.warnedOfOwnPort[o.App]) {
 			c.say("warning: %s; %s", w.What, w.Remedy)
 		}
 		tell = tell && !w.Standby && !w.Exposed // the note would contradict the warning
@@ -62,7 +62,7 @@ func closedDoors(d api.Description, nodes []api.NodeProgress) (why []string, eve
 
 // reachText says what keeps clients from an app that runs as it wants to; empty where they reach it.
 func reachText(d api.Description) string {
-	addrs := slices.Concat(d.App.Listen, d.App.Learned)
+	addrs := d.App.Addresses()
 	switch {
 	case len(addrs) == 0 && len(d.App.Web.Hosts)+len(d.App.Web.Paths) > 0: // clients come by the ports of all sites
 		return ""

@@ -28,17 +28,16 @@ func run() int {
 	width, height, terminal := terminalSize(os.Stdout)
 	_, _, typed := terminalSize(os.Stdin)
 	c := &console{
-		in:      os.Stdin,
-		out:     os.Stdout,
-		width:   width,
-		height:  height,
-		typed:   typed && terminal && os.Getpid() != 1, // a container's first process was started by nobody's hand
-		colour:  terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb",
-		errs:    os.Stderr,
-		environ: os.Environ(),
-		dir:     dir,
-		poll:    200 * time.Millisecond,
-		version: version(),
+		in:         os.Stdin,
+		out:        os.Stdout,
+		screenSize: screenSize{width, height},
+		typed:      typed && terminal && os.Getpid() != 1, // a container's first process was started by nobody's hand
+		colour:     terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb",
+		errs:       os.Stderr,
+		environ:    os.Environ(),
+		dir:        dir,
+		poll:       200 * time.Millisecond,
+		version:    version(),
 		runNode: func(ctx context.Context, s config.Settings, o nodeOptions) error {
 			outlivePipes()
 			return runNode(ctx, s, o)

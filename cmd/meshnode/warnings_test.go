@@ -21,6 +21,8 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 			want: "warning: app runs 2 times at once when its time has come (@daily), on 2 servers"},
 		{name: "open service port", keys: "listen: 6379", flags: "-port 6379",
 			want: "warning: app: port 6379 (Redis) is open to the network"},
+		{name: "guards and an open port", keys: `hosts: "a.test", deny: "all"`, flags: "-host a.test -deny all",
+			want: "warning: app: its own port is open to the network unless it listens on 127.0.0.1, and clients there pass deny; close it"},
 		{name: "different Node.js", findings: []api.Look{{Node: "a", NodeJS: "v20.1.0"}, {Node: "b", NodeJS: "v22.2.0"}},
 			want: "warning: app runs with different releases of Node.js: a v20.1.0, b v22.2.0"},
 		{name: "missing program", findings: []api.Look{{Node: "a"}, {Node: "b", Error: "node is not in PATH"}},

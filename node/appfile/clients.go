@@ -169,6 +169,9 @@ func webOptions(c *choices) []Option {
 			set: ownWord("protocol", into(oneOf([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), among([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), &w.Protocol))},
 		{Keys: "tls", Flags: "tls", Usage: "`mode` where the certificate of the hosts comes from: auto (the cluster gets one), manual (see: meshnode cert), passthrough (the app, which speaks TLS itself) or off (default auto)",
 			set: ownWord("tls", into(oneOf(modes, lower), among(modes, lower), &w.TLS))},
+		{Keys: "own_port", Flags: "no-own-port", Usage: "close the app's own ports to other machines, so that clients come by its hosts",
+			Text: "`false` opens the app's own ports on 127.0.0.1 only, so that other machines come by its hosts (default true)",
+			set:  offOn(&w.OwnPortClosed)},
 		{Keys: "sticky", Flags: "sticky", Usage: "`what` keeps a client on its worker: none, address or cookie (default none)",
 			set: ownWord("sticky", into(oneOf(kinds, lower), among(kinds, lower), &w.Sticky))},
 		{Keys: "root", Flags: "root", Path: true, Usage: "`folder` with files that the servers themselves answer with; the app answers where there is none",
@@ -203,6 +206,9 @@ func ownWord(name string, s setter) setter {
 	s.key = func(d *draft, v value) error {
 		err := set(d, v)
 		if err != nil && d.pm2 {
+			if name == "client_ca" || name == "rate_limit" || name == "max_body" {
+				d.run.unreadGuard = fmt.Errorf("%s: %w", name, err)
+			}
 			d.file.ignore(name)
 			return nil
 		}
@@ -321,6 +327,9 @@ func (c *choices) site(dir string) (dropped []string, err error) {
 		}
 		w.MaxBody, w.Edge = 0, spec.Edge{}
 		return theirs.OfRequests(), nil
+	}
+	if c.run.unreadGuard != nil { // the site would run without it
+		return nil, c.run.unreadGuard
 	}
 	if c.run.root != "" && (w.HTTP() || !c.run.serves) {
 		w.Root = c.path(dir, c.run.root)

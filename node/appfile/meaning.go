@@ -45,6 +45,7 @@ type run struct {
 	serves                   bool   // files are all that the app has: a server of ours has them
 	single                   bool   // its paths without a file get the home page
 	clientCA                 string // file with the authorities of clients
+	unreadGuard              error  // why a key that guards a site was passed over in a file for PM2
 	args, nodeArgs           []string
 	sourceMaps, noSourceMaps bool // both false = not said
 }

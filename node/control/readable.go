@@ -20,7 +20,13 @@ func (c *apps) readable(ctx context.Context, app spec.App) (spec.App, error) {
 	if err := c.answers(ctx); err != nil {
 		return app, err
 	}
-	if older := c.older(ctx, fsm.Version); app.Noted() && len(older) > 0 {
+	if app.Web.OwnPortClosed {
+		if older := c.older(ctx, fsm.Version); len(older) > 0 {
+			return app, api.Errorf(api.CodeInvalid, "upgrade that server first",
+				"the server %s runs an older release of meshnode, which does not know own_port", older[0])
+		}
+	}
+	if older := c.older(ctx, fsm.VersionOfRules); app.Noted() && len(older) > 0 {
 		if app.Web.Ruled() { // a guard that one server does not know guards nothing
 			return app, api.Errorf(api.CodeInvalid, "upgrade that server first", "the server %s runs an older release of meshnode, which does not know %s", older[0], strings.Join(app.Web.RuleKeys(), ", "))
 		}

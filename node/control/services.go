@@ -14,7 +14,7 @@ import (
 // maxReasons is the number of servers whose reason for a standby one warning quotes.
 const maxReasons = 3
 
-// exposureWarnings name the well-known service ports that this server or its workers open to all addresses.
+// exposureWarnings name the ports of well-known services and of guarded sites that this server or its workers open to all addresses.
 func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
 	scan := supervisor.NewPortScan(c.sup)
@@ -22,17 +22,28 @@ func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
 		for _, e := range app.Exposures(c.o.Settings.AppBind) {
 			out = append(out, api.Warning{App: name, What: e.What, Remedy: e.Remedy})
 		}
+		if what := app.Bypass(c.o.Settings.AppBind, c.cluster.State().Setting(spec.SettingHTTPPort), false); what != "" {
+			out = append(out, api.Warning{App: name, Sites: true, What: what, Remedy: spec.CloseOwnPort})
+		}
 		if port := ownOpenPort(scan, app); port != 0 {
-			out = append(out, api.Warning{App: name, Exposed: true,
-				What:   fmt.Sprintf("%s: its program listens on all addresses of %s, so port %d is open to the network", name, c.cluster.Node, port),
-				Remedy: "set the program's own bind address to 127.0.0.1"})
+			what := fmt.Sprintf("%s: its program listens on all addresses of %s, so port %d is open to the network", name, c.cluster.Node, port)
+			if keys := app.Web.GuardKeys(); len(keys) > 0 {
+				what += ", and clients there pass " + strings.Join(keys, ", ")
+			}
+			out = append(out, api.Warning{App: name, Exposed: true, What: what, Remedy: "set the program's own bind address to 127.0.0.1"})
 		}
 	}
 	return out
 }
 
-// ownOpenPort returns a port on which a service accepts outside clients past the node, or 0.
+// ownOpenPort returns a port on which a service or a guarded site accepts outside clients past the node, or 0.
 func ownOpenPort(scan supervisor.PortScan, app spec.App) uint16 {
+	if app.Web.OwnPortClosed || len(app.Web.GuardKeys()) > 0 {
+		ofLocation := func(port uint16) bool {
+			return slices.ContainsFunc(slices.Collect(maps.Values(app.Web.Locations)), func(l spec.Location) bool { return l.Port == int(port) })
+		}
+		return scan.Find(app.Name, func(port uint16, private bool) bool { return private || ofLocation(port) })
+	}
 	local := app.LocalService()
 	if !local && len(app.Listen)+len(app.Web.Hosts)+len(app.Web.Paths) > 0 {
 		return 0

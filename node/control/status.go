@@ -160,7 +160,7 @@ func workersByApp(all map[string]api.LocalStatus) map[string][]api.WorkerStatus 
 
 func (c *overview) appStatus(name string, all map[string]api.LocalStatus, workers []api.WorkerStatus) api.AppStatus {
 	app := c.cluster.State().Apps.Named(name)
-	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped, Environment: app.Process.Environment, Listen: slices.Concat([]string{}, app.Listen, app.Learned), Rollout: rolloutOf(app, all)}
+	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped, Environment: app.Process.Environment, Listen: app.Addresses(), Rollout: rolloutOf(app, all)}
 	for _, l := range all {
 		p := l.Progress[name]
 		s.Workers += p.Want

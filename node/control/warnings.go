@@ -38,7 +38,6 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 	out = append(out, c.outputWarnings()...)
 	out = append(out, c.records.warnings()...)
 	out = append(out, c.secretWarnings(scope)...)
-	out = append(out, c.guardWarnings(scope)...)
 	out = append(out, c.exposureWarnings(scope)...)
 	out = append(out, c.uncaughtWarnings()...)
 	out = append(out, c.plane.Warnings(scope)...)
@@ -121,18 +120,6 @@ func (c *local) secretWarnings(scope api.Scope) []api.Warning {
 		if _, err := c.keys.Secrets(app); err != nil {
 			out = append(out, api.Warning{App: name, What: fmt.Sprintf("%s: no worker can be started on %s: %v", name, c.cluster.Node, err),
 				Remedy: "give the value again: meshnode start or apply; the servers must have one cluster key"})
-		}
-	}
-	return out
-}
-
-// guardWarnings say which apps can be reached past what they ask of their clients.
-func (c *local) guardWarnings(scope api.Scope) []api.Warning {
-	var out []api.Warning
-	for name, app := range scope.In(c.cluster.State()) {
-		if open := app.Unguarded(); !app.Stopped && len(open) > 0 {
-			out = append(out, api.Warning{App: name, Sites: true, What: fmt.Sprintf("%s: what allow, deny and basic_auth say does not hold for clients that come by %s", name, strings.Join(open, ", ")),
-				Remedy: "set protocol: http, and it does; or have the program listen on 127.0.0.1 alone"})
 		}
 	}
 	return out

@@ -137,6 +137,17 @@ func (r sitePorts) stand(k listenKey, port int) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(port)), nil
 }
 
+// holder names an app that keeps a port of all sites for itself, because it has no hosts. Only an app with hosts may share its
+// socket with the sites: otherwise the kernel would give it their clients.
+func (r sitePorts) holder(port int) (app string, ok bool) {
+	for _, l := range r.at(port) {
+		if l.App != "" && !public(r.cluster.State(), l.App, port) {
+			return l.App, true
+		}
+	}
+	return "", false
+}
+
 // yield closes what apps have open on a port that is that of all sites now: they have got hosts. Their workers go on. It reports whether there was anything.
 func (r sitePorts) yield(port int) bool {
 	c, yielded := r.cluster.State(), false
@@ -145,13 +156,7 @@ func (r sitePorts) yield(port int) bool {
 			continue
 		}
 		yielded = true
-		r.mu.Lock()
-		for id := range r.held[listenKey{l.App, l.Key}] {
-			if w := r.takes[id]; w.Channel != nil {
-				_ = w.Channel.Shut() // one that is gone accepts nothing
-			}
-		}
-		r.mu.Unlock()
+		ownPorts(r).stopDirectAccepts(listenKey{l.App, l.Key})
 		r.Proxy.Unlisten(l.App, l.Key)
 	}
 	return yielded
@@ -166,7 +171,8 @@ func (r sitePorts) regain(c *spec.Cluster) {
 	lacking := make(map[listenKey]first)
 	r.mu.Lock()
 	for k, workers := range r.held {
-		if now := r.data[k]; len(workers) > 0 && now.port > 0 && !open[k] && !c.Apps.Named(k.app).Stopped && !public(c, k.app, now.port) {
+		check := !open[k] || c.Apps.Named(k.app).Web.OwnPortClosed // also for an address that is not learned yet
+		if now := r.data[k]; len(workers) > 0 && now.port > 0 && check && !c.Apps.Named(k.app).Stopped && !public(c, k.app, now.port) {
 			lacking[k] = now
 		}
 	}

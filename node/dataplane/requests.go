@@ -94,11 +94,8 @@ func (q *requests) open(c *spec.Cluster, key, setting string, wanted bool) {
 		now = port{}
 	}
 	if wanted && now.addr == "" && !q.cluster.Draining.Load() {
-		_, now.fault = q.Proxy.Listen("", key, "tcp", addr)
-		if number, _ := strconv.Atoi(c.Setting(setting)); errors.Is(now.fault, unix.EADDRINUSE) && (sitePorts{q.routes}).yield(number) {
-			_, now.fault = q.Proxy.Listen("", key, "tcp", addr)
-		}
-		if now.fault == nil {
+		number, _ := strconv.Atoi(c.Setting(setting))
+		if now.fault = q.listen(key, addr, number); now.fault == nil {
 			now.addr = addr
 		}
 		now.setting, now.number = setting, c.Setting(setting)
@@ -107,6 +104,23 @@ func (q *requests) open(c *spec.Cluster, key, setting string, wanted bool) {
 		sitePorts{q.routes}.yield(number) // now that clients are served here
 	}
 	q.ports[key] = now
+}
+
+// portOfAppError says that an app keeps a port of all sites for itself.
+type portOfAppError struct{ app string }
+
+func (e portOfAppError) Error() string { return "the app " + e.app + " has that port for itself" }
+
+func (q *requests) listen(key, addr string, port int) error {
+	q.routes.clear("", port)
+	if app, held := (sitePorts{q.routes}).holder(port); held {
+		return portOfAppError{app}
+	}
+	_, err := q.Proxy.Listen("", key, "tcp", addr)
+	if errors.Is(err, unix.EADDRINUSE) && (sitePorts{q.routes}).yield(port) {
+		_, err = q.Proxy.Listen("", key, "tcp", addr)
+	}
+	return err
 }
 
 // retry tries again what could not be opened.
@@ -247,7 +261,9 @@ func (q *requests) warnings() []api.Warning {
 // portWarning says why a port of all sites is not open.
 func portWarning(node string, p port) api.Warning {
 	w := api.Warning{Sites: true, What: fmt.Sprintf("%s does not serve any site at port %s: %v", node, p.number, p.fault)}
-	switch {
+	switch held, byApp := errors.AsType[portOfAppError](p.fault); {
+	case byApp:
+		w.Remedy = fmt.Sprintf("give %s another port, or hosts if it has none; or move the sites: meshnode set %s=8080", held.app, p.setting)
 	case errors.Is(p.fault, unix.EACCES):
 		w.Remedy = "let the node open it: have systemd run it (meshnode startup), or give its program the right (setcap cap_net_bind_service=+ep " + program() + "), or: sysctl net.ipv4.ip_unprivileged_port_start=80"
 	case errors.Is(p.fault, unix.EADDRINUSE):

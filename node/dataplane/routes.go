@@ -27,7 +27,7 @@ type routes struct {
 	base
 	learner *learner
 	shared  *sharedSockets
-	opening sync.Mutex // see openFor
+	opening opener
 
 	mu    sync.Mutex
 	ready map[string]map[string]bool    // by app and worker ID: whether it takes sockets
@@ -47,7 +47,8 @@ type listenKey struct{ app, key string }
 
 func newRoutes(b base, l *learner, shared proxy.Keep) *routes {
 	return &routes{base: b, learner: l, shared: newSharedSockets(shared), ready: make(map[string]map[string]bool), held: make(map[listenKey]map[string]bool),
-		data: make(map[listenKey]first), fault: make(map[listenKey]error), asked: make(map[listenKey]string), retire: func(supervisor.Worker) {}, learns: func(string) {}, takes: make(map[string]supervisor.Worker), parts: make(map[string]parting), empty: make(map[listenKey]time.Time)}
+		data: make(map[listenKey]first), fault: make(map[listenKey]error), asked: make(map[listenKey]string), retire: func(supervisor.Worker) {}, learns: func(string) {}, takes: make(map[string]supervisor.Worker), parts: make(map[string]parting), empty: make(map[listenKey]time.Time),
+		opening: opener{confined: make(map[listenKey]bool)}}
 }
 
 // Route implements supervisor.Router.
@@ -302,16 +303,9 @@ func (r *routes) republish(w supervisor.Worker) {
 
 // open opens a listener of an app, and remembers the fault if it cannot be.
 func (r *routes) open(k listenKey, host string, port int, only6 bool) (netip.AddrPort, error) {
-	network := "tcp"
-	if only6 {
-		network = "tcp6"
-	}
-	if host == "" {
-		host = r.o.Settings.AppBind
-	}
 	r.limit(k.app)
 	r.learns(k.app)
-	bound, err := r.Proxy.Listen(k.app, k.key, network, net.JoinHostPort(host, strconv.Itoa(port)))
+	bound, err := ownPorts{r}.listen(k, host, port, only6)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -327,6 +321,7 @@ func (r *routes) close(app string) {
 	r.Proxy.Unlisten(app, "")
 	r.Datagrams.Stop(datagramsOf(app))
 	r.shared.close(app)
+	ownPorts{r}.forget(app)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k := range r.held {

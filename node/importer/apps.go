@@ -264,7 +264,6 @@ func (t *town) appOf(host string, to *service, all []*route) app {
 		if r.path == base.path {
 			continue
 		}
-		t.checkCase(host, r)
 		keys := t.checkWhole(r, base.rules).beside(base.rules)
 		if up := t.above(host, r.path); len(keys) > 0 || up != nil && up.to == to && up.path != base.path && len(up.rules.beside(base.rules)) > 0 || len(own.answers)+len(own.asked) > 0 {
 			a.parts = append(a.parts, part{r.path, keys})

@@ -310,7 +310,7 @@ func (v *caddySite) add(d directive, w where, to *service, r rules) {
 		if own := strings.Trim(path, "=*"); w.prefix != "" && own != w.prefix {
 			v.notes.add(d, "strip_path takes off %s, where Caddy took off %s alone; have the app answer there", own, w.prefix)
 		}
-		one.routes = append(one.routes, route{path: path, to: to, rules: r.clone(), from: d, part: w.part, anyCase: true})
+		one.routes = append(one.routes, route{path: path, to: to, rules: r.clone(), from: d, part: w.part})
 	}
 }
 

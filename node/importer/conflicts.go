@@ -94,18 +94,6 @@ func (t *town) checkWhole(r *route, app rules) rules {
 	return own
 }
 
-// checkCase names a guarded path that the old server matched in any case. Express and others answer /ADMIN as /admin.
-func (t *town) checkCase(host string, r *route) {
-	up, path := t.above(host, r.path), strings.Trim(r.path, "=*")
-	if !r.anyCase && r.from.arg(0) != "~*" || up == nil || up.to != r.to || r.to.filesOnly() {
-		return
-	}
-	if r.rules.guarded() && !r.rules.sameGuards(up.rules) {
-		t.notes.open(r.from, "the rules of %s do not hold for %s; have the app tell them apart (Express: case sensitive routing)",
-			path, strings.ToUpper(path))
-	}
-}
-
 // appliesTo reports whether the rules for some file names belong into the app of a service.
 func (s spot) appliesTo(to *service) bool {
 	hidden := !slices.ContainsFunc(strings.Fields(s.names), func(name string) bool { return name[0] != '.' || name == ".well-known" })

@@ -35,7 +35,6 @@ type route struct {
 	from  directive // which says it
 	part  string    // why only some requests of the path are meant; empty = all are
 
-	anyCase bool // Caddy matched the path in upper case too
 }
 
 // covers reports whether all paths that begin with b begin with a. A beginning is whole segments, like /api; /api* is all that begins with these letters, and =/api that path alone.

@@ -40,13 +40,14 @@ const (
 // version 2 added to version 1 (rollouts, history) is absent there, and an absent field means what it meant before. A frame is written as
 // the lowest version from 2 on that has all that is in it, so that servers of a release before understand it until somebody uses what is new.
 const (
-	version       byte = 7
-	sixthVersion  byte = 6
-	fifthVersion  byte = 5
-	fourthVersion byte = 4
-	thirdVersion  byte = 3
-	plainVersion  byte = 2
-	oldestVersion byte = 1
+	version        byte = 8
+	seventhVersion byte = 7
+	sixthVersion   byte = 6
+	fifthVersion   byte = 5
+	fourthVersion  byte = 4
+	thirdVersion   byte = 3
+	plainVersion   byte = 2
+	oldestVersion  byte = 1
 )
 
 // versionOf is the lowest version that has all fields of the content.
@@ -87,8 +88,10 @@ func versionOf(content any) byte {
 
 func versionOfApp(app spec.App) byte {
 	switch {
-	case app.Noted():
+	case app.Web.OwnPortClosed:
 		return version
+	case app.Noted():
+		return seventhVersion
 	case app.Latest():
 		return sixthVersion
 	case app.Recent():
@@ -126,6 +129,8 @@ func versionOfState(c *spec.Cluster) byte {
 const (
 	// Version is the newest that this release reads.
 	Version = int(version)
+	// VersionOfRules has the rules of sites, services and gRPC.
+	VersionOfRules = int(seventhVersion)
 	// VersionOfBundles has what is deployed.
 	VersionOfBundles = int(sixthVersion)
 	// VersionOfSites has all but what is deployed: sites, places and secrets of the cluster.

@@ -121,7 +121,10 @@ func TestPlainFrames(t *testing.T) {
 	ruled, moved := putOf("web", 0), putOf("web", 0)
 	ruled.Put.App.Web.Locations = map[string]spec.Location{"/admin": {Rules: spec.Rules{Allow: []string{"10.0.0.0/8"}}}}
 	moved.Put.App.Web.Redirects = []spec.Redirect{{From: "/old", To: "/new", Code: 301}}
-	all = append(all, framed{sixthVersion, deployed}, framed{version, typed}, framed{version, ruled}, framed{version, moved})
+	closed := putOf("web", 0)
+	closed.Put.App.Web.OwnPortClosed = true
+	all = append(all, framed{sixthVersion, deployed}, framed{seventhVersion, typed}, framed{seventhVersion, ruled},
+		framed{seventhVersion, moved}, framed{version, closed})
 	for _, f := range all {
 		want, c := f.want, f.c
 		b, err := Encode(c)

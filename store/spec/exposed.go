@@ -17,7 +17,7 @@ func (a App) Exposures(bind string) []Exposure {
 		return nil
 	}
 	var out []Exposure
-	for _, addr := range slices.Concat(a.Listen, a.Learned) {
+	for _, addr := range a.Addresses() {
 		addr, _ = Datagrams(addr)
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil || !anyHost(cmp.Or(host, bind)) || serviceAt(port) == "" {

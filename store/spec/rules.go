@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"regexp"
@@ -195,19 +194,4 @@ func (r Rules) validate(key string) error {
 func isErrorStatus(word string) bool {
 	n, err := strconv.Atoi(word)
 	return word == "4xx" || word == "5xx" || err == nil && n >= 400 && n <= 599
-}
-
-// Unguarded are the addresses of an app at which clients reach it past its Allow, Deny and Users: these rules apply only where requests are read.
-func (a App) Unguarded() (out []string) {
-	guards := func(r Rules) bool { return len(r.Allow)+len(r.Deny)+len(r.Users) > 0 }
-	if a.Web.AtOwnPort() || !guards(a.Web.Rules) && !slices.ContainsFunc(slices.Collect(maps.Values(a.Web.Locations)), func(l Location) bool { return guards(l.Rules) }) {
-		return nil
-	}
-	for _, addr := range slices.Concat(Streams(a.Listen), Streams(a.Learned)) {
-		host, _, _ := net.SplitHostPort(addr)
-		if ip, err := netip.ParseAddr(host); host != "localhost" && (err != nil || !ip.IsLoopback()) {
-			out = append(out, addr)
-		}
-	}
-	return out
 }

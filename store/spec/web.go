@@ -75,13 +75,16 @@ type Web struct {
 	Locations map[string]Location `json:"locations,omitempty"`
 	// Redirects send clients elsewhere. The most exact one decides: one with a host, one without a star, the longest.
 	Redirects []Redirect `json:"redirects,omitempty"`
+	// OwnPortClosed opens the app's own TCP addresses on the loopback only, so that other machines come by its site.
+	OwnPortClosed bool `json:"own_port_closed,omitempty"`
 	// Edge is what else a proxy in front would do.
 	Edge
 }
 
 // IsZero reports whether nothing was asked for.
 func (w Web) IsZero() bool {
-	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 && !w.Ruled() && w.Edge == Edge{}
+	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 && !w.Ruled() && w.Edge == Edge{} &&
+		!w.OwnPortClosed
 }
 
 // Ruled reports whether there are Rules, Locations or Redirects, or Paths that are more than whole segments.
@@ -185,6 +188,9 @@ func (w Web) validate() error {
 	}
 	if w.Root != "" && (!filepath.IsAbs(w.Root) || !passable(w.Root)) {
 		problems = append(problems, fmt.Errorf("web.root: %q is not an absolute path", clip(w.Root)))
+	}
+	if w.OwnPortClosed && len(w.Hosts)+len(w.Paths) == 0 {
+		problems = append(problems, errors.New("web.own_port: without hosts, no client could reach the app; name its hosts, or leave own_port out"))
 	}
 	if w.TLS == TLSPassthrough && len(w.Hosts) == 0 {
 		problems = append(problems, errors.New("web.tls: with passthrough a connection is told by its host, and there are no hosts"))
