@@ -18,5 +18,6 @@
 // folders.go (relative paths), service.go (options of services), environment.go (which variables are laid over others), values.go (times, sizes, lists),
 // pm2values.go and pm2cron.go (values that only PM2 accepts),
 // program.go and split.go (what runs a script), tree.go, json.go, yaml.go and script.go (formats),
-// syntax.go and yamlerrors.go (why a file cannot be read).
+// syntax.go and yamlerrors.go (why a file cannot be read),
+// decode.go and trace.go (what package secretfile needs of them).
 package appfile

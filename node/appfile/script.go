@@ -67,7 +67,8 @@ func (f *file) parseScript(ctx context.Context) (value, error) {
 		return value{}, fmt.Errorf("%s is needed to read a JavaScript file, and is not in PATH; install Node.js, or write the file as JSON or YAML", program)
 	}
 	answer, err := tool.Evaluate(ctx, tool.Evaluation{
-		Command: append([]string{path, "-e", loader, "--", f.Path}, f.typed()...), Dir: f.evaluatedIn, Env: withoutKey(f.Environ), Time: scriptTime, Size: maxBytes,
+		Command: append([]string{path, "-e", loaderFor(ctx), "--", f.Path}, f.typed()...),
+		Dir:     f.evaluatedIn, Env: withoutKey(f.Environ), Time: scriptTime, Size: maxBytes,
 	})
 	switch {
 	case errors.Is(err, tool.ErrEvaluation):
@@ -77,6 +78,7 @@ func (f *file) parseScript(ctx context.Context) (value, error) {
 		return value{}, err
 	}
 	f.evaluated = true
+	addToTrace(ctx, answer.Result)
 	if f.Output != nil {
 		if _, err := f.Output.Write(append(answer.Out, answer.Err...)); err != nil {
 			return value{}, fmt.Errorf("pass on what the file prints: %w", err)
