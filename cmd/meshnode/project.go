@@ -14,6 +14,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/appfile"
+	"meshnode/node/secretfile"
 	"meshnode/store/spec"
 )
 
@@ -27,6 +28,8 @@ type project struct {
 	built  bool                // built: what makes the files was carried out.
 	// follows: the app runs what package.json starts, also when that is something else one day.
 	follows bool
+	// secrets are the files in which Node.js found secret values when it evaluated the app file.
+	secrets []string
 }
 
 // name is what the project is called on the servers: as before, or after its first app.
@@ -81,6 +84,8 @@ func (f *deployFlags) find(ctx context.Context, c *console, client *api.Client, 
 // ofFile takes the apps of an app file.
 func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client, p *project, in input) (err error) {
 	read := input{args: []string{p.file}, after: in.after}
+	var trace appfile.Trace
+	ctx = appfile.WithTrace(ctx, &trace)
 	if p.apps, err = f.load(ctx, c, client, read); err != nil {
 		build := f.buildOf(ctx, c, p.file)
 		if build == "" {
@@ -93,6 +98,7 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 			return err
 		}
 	}
+	p.secrets = secretfile.EvaluatedSecretFiles(c.path(p.file), trace, c.environ, readRegular)
 	home := filepath.Dir(c.path(p.file))
 	folders := []string{home}
 	for i, app := range p.apps {
@@ -108,6 +114,14 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 		return err
 	}
 	return errors.Join(refuseOthers(ctx, client, f.file.guessed(), p.have, p.root), f.rememberOwn(p))
+}
+
+// readRegular reads a file, and no device or pipe that an app file has read from.
+func readRegular(path string) ([]byte, error) {
+	if !regular(path) {
+		return nil, fs.ErrNotExist
+	}
+	return os.ReadFile(path)
 }
 
 // check refuses what would not run from the folder, or would take far more along than is meant.

@@ -18,6 +18,10 @@ import (
 // pack carries out the build, takes the files of a project, and brings those to the node that it lacks.
 func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, p *project) (spec.Bundle, error) {
 	made := spec.Bundle{}
+	// One request ahead of the parallel ones: a caller that may not deploy is refused once, and before the build.
+	if _, err := api.Ask(ctx, client, api.OpMissingChunks, api.ChunkNames{}); err != nil {
+		return made, err
+	}
 	for _, app := range p.apps {
 		made.Build = cmp.Or(made.Build, app.Bundle.Build)
 	}
@@ -32,7 +36,7 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	up := uploader{client: client, codec: codec}
 	progress := quarters{c: c, what: filepath.Base(p.root)}
 	result, err := bundle.Pack(ctx, bundle.Source{Dir: p.root, From: originOf(filepath.Join(p.root, p.within)), Start: p.follows, Node: tool.Word(ctx, p.root, c.environ, "node", "--version"),
-		Keep: up.keep, Missing: up.missing, Cache: c.chunkCache(p.root), Progress: progress.show})
+		Secrets: p.secrets, Keep: up.keep, Missing: up.missing, Cache: c.chunkCache(p.root), Progress: progress.show})
 	if err != nil {
 		return made, err
 	}

@@ -108,6 +108,8 @@ var table = map[string][]uses{
 		{"node/api", "talks to the running node"},
 		{"node/appfile", "reads the files that describe apps; what runs a script"},
 		{"node/bundle", "packs what is deployed"},
+		{"node/passwords", "compares an app as the node stores it"},
+		{"node/secretfile", "which files an app file has its secrets from"},
 		{"node/certs", "reads the files of a certificate"},
 		{"node/config", "settings and their flags; nearest words"},
 		{"node/control", "reads the snapshots that it writes"},
@@ -380,6 +382,8 @@ var table = map[string][]uses{
 	},
 	"node/audit": nil, // lines in files
 	"node/secretfile": {
+		{"node/appfile", "parses app files as the command line does"},
+		{"store/spec", "which passwords are hashes"},
 		{"node/plaintext", "files as editors save them"},
 	},
 	"node/plaintext": nil, // text

@@ -10,6 +10,7 @@
 //
 // Errors: a chunk that is not there, or is damaged, is a *MissingError, and can be fetched again. All others are for the operator.
 //
-// Read chunk.go and index.go (the form), walk.go, contents.go and pack.go (from a folder), segments.go and stamp.go (the cache of large folders),
+// Read chunk.go and index.go (the form), walk.go, secrets.go, contents.go and pack.go (from a folder),
+// segments.go and stamp.go (the cache of large folders),
 // depot.go (chunks on disk), unpack.go (to a folder), reuse.go (files from older folders), then native.go.
 package bundle

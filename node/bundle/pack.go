@@ -27,11 +27,12 @@ const (
 
 // Source is what is to be packed.
 type Source struct {
-	Dir    string
-	Start  bool     // Start: its package.json says what runs.
-	From   string   // From names the project, wherever Dir is on a machine; empty = not known.
-	Ignore []string // Ignore holds lines as in IgnoreFile.
-	Node   string   // Node is the version of Node.js that its modules were installed with, such as 20.11.1; empty = not known.
+	Dir     string
+	Start   bool     // Start: its package.json says what runs.
+	From    string   // From names the project, wherever Dir is on a machine; empty = not known.
+	Ignore  []string // Ignore holds lines as in IgnoreFile.
+	Secrets []string // Secrets are absolute paths of files that are known to hold secrets. Pack looks for more, and leaves all out.
+	Node    string   // Node is the version of Node.js that its modules were installed with, such as 20.11.1; empty = not known.
 	// Keep takes chunks, several calls at a time. What it keeps already it may drop.
 	Keep func(ctx context.Context, chunks []Chunk) error
 	// Cache is a file that remembers the chunks of Dir from one call to the next; empty = none. It needs Missing.
@@ -57,7 +58,7 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if f.bytes == 0 {
+	if f.dropSecrets(s.Secrets); f.bytes == 0 {
 		return Result{}, fmt.Errorf("there are no files in %s", f.dir)
 	}
 	root := Root{Version: formVersion, From: s.From, Start: s.Start, Native: nativeIn(f, s.Node)}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -40,7 +39,7 @@ type folder struct {
 }
 
 func (f *folder) note(format string, args ...any) {
-	if len(f.notes) == maxNotes {
+	if len(f.notes) >= maxNotes {
 		f.unsaid++
 		return
 	}
@@ -143,10 +142,6 @@ func (f *folder) add(rel, name string, entry fs.DirEntry) error {
 		}
 		return nil
 	}
-	if f.secret(rel, name, info) {
-		f.note("%s stays behind: it has the values of secret variables; if the app reads it, take it along by the line !%s in %s", rel, rel, IgnoreFile)
-		return nil
-	}
 	one := File{Path: rel, Mode: info.Mode() & (fs.ModeType | fs.ModePerm)}
 	switch one.Mode.Type() {
 	case fs.ModeDir:
@@ -166,15 +161,6 @@ func (f *folder) add(rel, name string, entry fs.DirEntry) error {
 		return fmt.Errorf("%s holds more than %d files or %d GiB; leave out what the app does not need, in %s", f.dir, MaxFiles, MaxBytes>>30, IgnoreFile)
 	}
 	return nil
-}
-
-// secret reports whether a file is an app file with the values of secret variables, which are not to lie on every server.
-func (f *folder) secret(rel, name string, info fs.FileInfo) bool {
-	if !info.Mode().IsRegular() || info.Size() > secretfile.MaxBytes || secretfile.Named(rel) == secretfile.Plain || strings.Contains("/"+rel, "/node_modules/") || slices.Contains(f.taken, "!"+rel) {
-		return false
-	}
-	text, err := readSmall(name)
-	return err == nil && secretfile.HoldsValues(text) // what cannot be read fails when it is packed
 }
 
 // readSmall reads a file of which one more byte than secretfile.MaxBytes is enough.

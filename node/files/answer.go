@@ -10,14 +10,14 @@ import (
 )
 
 // answer sends a file.
-func (f file) answer(w http.ResponseWriter, r *http.Request, of *Folder) {
+func (f file) answer(w http.ResponseWriter, r *http.Request) {
 	if f.index && !strings.HasSuffix(r.URL.Path, "/") { // else relative links would lead elsewhere
 		to := url.URL{Path: path.Base(r.URL.Path) + "/", RawQuery: r.URL.RawQuery}
 		w.Header().Set("Location", "./"+to.String())
 		w.WriteHeader(http.StatusMovedPermanently)
 		return
 	}
-	f.head(w.Header(), of.contents.of(f))
+	f.head(w.Header(), f.content)
 	http.ServeContent(w, r, f.name, f.Modified, f)
 }
 

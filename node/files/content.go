@@ -3,6 +3,7 @@ package files
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,12 +13,15 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/secretfile"
 )
 
 // content is what is known of a file's bytes. Builds with fixed times change them, and neither time nor size.
 type content struct {
-	tag  string // without quotation marks
-	text bool   // all of it is UTF-8
+	tag     string // without quotation marks
+	text    bool   // all of it is UTF-8
+	private bool   // it must not be served
 }
 
 // contents caches the files that were served last, by what changes whenever a file does.
@@ -31,41 +35,44 @@ type change struct {
 	device, inode uint64
 	size          int64
 	at            unix.Timespec // when its bytes, or what the system knows of it, changed last
+	name          string        // the same bytes may be private under another name
 }
 
 // Bounds of looking into files.
 const (
-	contentMost  = 4096    // files that are remembered (count)
-	contentBytes = 1 << 20 // of a larger file size and time are its tag
+	contentMost  = 4096                // files that are remembered (count)
+	contentBytes = secretfile.MaxBytes // of a larger file size and time are its tag
 )
 
 // of looks into a file, once as long as it stays the same.
-func (c *contents) of(f file) content {
-	st, err := f.Stat()
-	large := content{tag: fmt.Sprintf("%x-%x", f.Modified.UnixNano(), f.Size), text: true}
-	if f.Size > contentBytes || err != nil {
-		return large
+func (c *contents) of(f file) (content, error) {
+	if f.Size > contentBytes {
+		return content{tag: fmt.Sprintf("%x-%x", f.Modified.UnixNano(), f.Size), text: true}, nil
 	}
-	key := change{uint64(st.Dev), st.Ino, st.Size, st.Ctim}
+	st, err := f.Stat()
+	if err != nil {
+		return content{}, err
+	}
+	key := change{uint64(st.Dev), st.Ino, st.Size, st.Ctim, f.name}
 	c.mu.Lock()
 	known, ok := c.known[key]
 	c.mu.Unlock()
 	if ok {
-		return known
+		return known, nil
 	}
 	bytes, err := io.ReadAll(io.LimitReader(f, contentBytes))
 	if _, back := f.Seek(0, io.SeekStart); err != nil || back != nil {
-		return large
+		return content{}, errors.Join(err, back)
 	}
 	sum := sha256.Sum256(bytes)
-	known = content{tag: hex.EncodeToString(sum[:12]), text: utf8.Valid(bytes)}
+	known = content{tag: hex.EncodeToString(sum[:12]), text: utf8.Valid(bytes), private: secretfile.IsPrivate(f.name, bytes)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil || len(c.known) >= contentMost {
 		c.known = make(map[change]content)
 	}
 	c.known[key] = known
-	return known
+	return known, nil
 }
 
 // typeOf is the type of a file by its name: the same on every server, whatever else is installed there. Texts that are no UTF-8 name their encoding themselves.

@@ -9,6 +9,7 @@
 //
 // Errors: what cannot be read is answered with a status.
 //
-// Files in reading order: server.go (for an engine), folder.go (which file a path means), content.go (what is known of its bytes), answer.go, site.go (a
-// server of its own), listing.go, pages.go (single files).
+// Files in reading order: server.go (for an engine), folder.go (which file a path means), content.go (what is known of its bytes),
+// answer.go,
+// imported.go (files that app files take secrets from), site.go (a server of its own), listing.go, pages.go (single files).
 package files

@@ -3,13 +3,11 @@ package files
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/url"
 	"path"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,25 +25,13 @@ type Folder struct {
 	tree *rights.Tree
 	late atomic.Int32 // looks that the disk has not answered in time (count)
 
-	mu     sync.Mutex
-	judged map[string]judged // files that may hold secrets, by name
-
 	contents contents
+	imports  imports
 }
-
-// judged is whether a file holds a secret, as long as it is the same.
-type judged struct {
-	size     int64
-	modified time.Time
-	secret   bool
-}
-
-// judgedMost is how many files are remembered (count).
-const judgedMost = 4096
 
 // NewFolder returns the files below the absolute path root, as a user may read them; nil = the user of this process.
 func NewFolder(root string, user *rights.User) *Folder {
-	return &Folder{root: root, user: user, tree: rights.NewTree(root, user), judged: make(map[string]judged)}
+	return &Folder{root: root, user: user, tree: rights.NewTree(root, user)}
 }
 
 // Is reports whether the folder is the one that NewFolder would return.
@@ -127,8 +113,9 @@ func (d *Folder) Find(asked string) bool {
 // file is a file of a site that is open.
 type file struct {
 	*rights.File
-	name  string
-	index bool // it is the index of a folder
+	name    string
+	index   bool // it is the index of a folder
+	content content
 }
 
 // open opens the file that a path means.
@@ -150,32 +137,10 @@ func (d *Folder) open(asked string) (file, error) {
 	if err != nil {
 		return f, fmt.Errorf("open a file of a site: %w", err)
 	}
-	if secretfile.Named(f.name) == secretfile.Suspect && d.secret(f) {
+	f.content, err = d.contents.of(f)
+	if f.content.private = f.content.private || d.isImportedSecret(f.name); err != nil || f.content.private {
 		f.Close()
 		return f, fs.ErrNotExist
 	}
 	return f, nil
-}
-
-// secret looks into a file that may hold a secret, once as long as it stays the same.
-func (d *Folder) secret(f file) bool {
-	d.mu.Lock()
-	known, ok := d.judged[f.name]
-	d.mu.Unlock()
-	if ok && known.size == f.Size && known.modified.Equal(f.Modified) {
-		return known.secret
-	}
-	known = judged{size: f.Size, modified: f.Modified}
-	if f.Size <= secretfile.MaxBytes {
-		text, err := io.ReadAll(f)
-		_, back := f.Seek(0, io.SeekStart)
-		known.secret = err != nil || back != nil || secretfile.Holds(text)
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.judged) >= judgedMost {
-		clear(d.judged)
-	}
-	d.judged[f.name] = known
-	return known.secret
 }

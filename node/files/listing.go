@@ -5,6 +5,7 @@ import (
 	"html"
 	"net/http"
 	"net/url"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ func (d *Folder) list(w http.ResponseWriter, r *http.Request, clean string) {
 	b.WriteString("<!doctype html>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n<pre>\n")
 	shown := 0
 	for _, name := range names {
-		if strings.HasPrefix(name, ".") && name != ".well-known" || secretfile.Named(name) == secretfile.Secret || shown == listedMost {
+		if strings.HasPrefix(name, ".") && name != ".well-known" || shown == listedMost || d.isPrivate(path.Join(clean, name)) {
 			continue
 		}
 		shown++
@@ -46,4 +47,16 @@ func (d *Folder) list(w http.ResponseWriter, r *http.Request, clean string) {
 	b.WriteString("</pre>\n")
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	_, _ = w.Write([]byte(b.String())) // a client that has gone needs none
+}
+
+// isPrivate reports whether a listing leaves a file out. It reads only those with a suspect name, so that a large folder stays fast.
+func (d *Folder) isPrivate(name string) bool {
+	if mark := secretfile.Named(name); mark != secretfile.Suspect {
+		return mark == secretfile.Secret
+	}
+	f, err := d.open(name)
+	if err == nil {
+		f.Close()
+	}
+	return f.content.private
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"meshnode/node/rights"
+	"meshnode/node/secretfile"
 )
 
 const (
@@ -68,8 +69,10 @@ func (p *Page) follow(first chan struct{}) {
 		case p.text.Load() == nil || f.Size != size || !f.Modified.Equal(modified):
 			size, modified = f.Size, f.Modified
 			text, err := io.ReadAll(io.LimitReader(f, pageMost))
-			if p.text.Store(&text); err != nil {
+			if err != nil || secretfile.Named(name) == secretfile.Secret || secretfile.IsPrivate(name, text) {
 				p.text.Store(nil)
+			} else {
+				p.text.Store(&text)
 			}
 		}
 		if err == nil {

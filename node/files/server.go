@@ -102,5 +102,5 @@ func serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer f.Close()
-	f.answer(w, r, d)
+	f.answer(w, r)
 }

@@ -115,7 +115,7 @@ func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer f.Close()
-	f.answer(w, r, d)
+	f.answer(w, r)
 }
 
 // same compares without telling by the time how much is right.

@@ -11,8 +11,8 @@ type Mark uint8
 
 // The marks.
 const (
-	Plain   Mark = iota // Plain holds no secret.
-	Suspect             // Suspect may hold one: Holds tells.
+	Plain   Mark = iota // Plain says nothing: the file may still be a renamed app file.
+	Suspect             // Suspect is the name of a data file, a key or a configuration.
 	Secret
 )
 
@@ -22,6 +22,8 @@ func Named(name string) Mark {
 	ext := path.Ext(base)
 	first, _, _ := strings.Cut(base, ".")
 	switch {
+	case isPasswordFileName(name):
+		return Secret
 	case ext == ".env", strings.HasPrefix(base, "cluster.key"), slices.Contains([]string{".p12", ".pfx", ".jks", ".keystore", ".ppk", ".kdbx"}, ext),
 		strings.HasPrefix(base, "id_") && slices.Contains([]string{"id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "id_ecdsa_sk", "id_ed25519_sk"}, base):
 		return Secret
@@ -32,6 +34,18 @@ func Named(name string) Mark {
 	}
 	return Plain
 }
+
+// IsConfigScript reports whether a JavaScript file has a name under which it may be loaded as an app file.
+func IsConfigScript(name string) bool { return script(ending(name)) && Named(name) != Plain }
+
+// isPasswordFileName reports whether a file has one of the usual names of what htpasswd writes.
+func isPasswordFileName(name string) bool {
+	base := original(strings.ToLower(path.Base(name)))
+	return base == "htpasswd" || path.Ext(base) == ".htpasswd"
+}
+
+// ending returns the ending of a file in lower case, without what marks a backup.
+func ending(name string) string { return path.Ext(original(strings.ToLower(path.Base(name)))) }
 
 // data reports whether files of an ending hold data that a program reads.
 func data(ext string) bool {
