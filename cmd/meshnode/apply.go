@@ -8,6 +8,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/appfile"
+	"meshnode/node/passwords"
 	"meshnode/store/spec"
 )
 
@@ -163,10 +164,14 @@ func existing(ctx context.Context, client *api.Client, apps []spec.App) (map[str
 	if err != nil {
 		return nil, err
 	}
-	for _, app := range apps {
+	for i, app := range apps {
 		old, known := have[app.Name]
 		if !known {
 			continue
+		}
+		if _, sealed := old.Process.SecretEnv[spec.BasicAuthPassword]; sealed { // the node has moved it, which is no change
+			app = passwords.MoveToSecrets(app)
+			apps[i] = app
 		}
 		for _, value := range old.Env {
 			if value == spec.Unseen {

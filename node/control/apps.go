@@ -70,6 +70,9 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	if err := app.Validate(); err != nil {
 		return api.Change{}, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
+	if c.keys != nil { // without a cluster key nothing can be sealed
+		app = passwords.MoveToSecrets(app)
+	}
 	app, err := c.withFiles(ctx, app)
 	if err == nil {
 		app, err = c.readable(ctx, app)
