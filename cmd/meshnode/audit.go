@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -48,6 +49,35 @@ func auditVerb() verb {
 			}
 		},
 	}
+}
+
+// changeName returns what the audit log calls a command line that reads from the node before it asks for a change. It is
+// empty for all others: the node sees their refusals itself.
+func changeName(verb string, in input) string {
+	switch verb {
+	case "start", "deploy", "serve", "apply", "reload", "restart", "scale", "stop", "delete", "rollback", "promote",
+		"flush", "reloadLogs", "reset", "signal":
+		return verb
+	case "snapshot":
+		if args := slices.Concat(in.args, in.after); len(args) > 0 && args[0] == "restore" {
+			return "snapshot restore"
+		}
+	}
+	return ""
+}
+
+// runAudited carries out a verb, and tells the node if it was refused before it could ask for its change.
+func runAudited(ctx context.Context, c *console, verb string, act action, in input) error {
+	name := changeName(verb, in)
+	if name == "" {
+		return act(ctx, c, in)
+	}
+	ctx, attempt := api.BeginAttempt(ctx, name)
+	err := act(ctx, c, in)
+	if err != nil && !errors.As(err, new(quiet)) { // a quiet failure is the outcome of a change, or the operator's own no
+		attempt.ReportFailure(ctx, err)
+	}
+	return err
 }
 
 func auditText(entries []api.AuditEntry) string {

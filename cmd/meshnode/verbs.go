@@ -85,7 +85,7 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 	case err != nil:
 		return &usageError{verb: v.name, err: err}
 	}
-	err = act(ctx, c, input{args: positional, after: after})
+	err = runAudited(ctx, c, v.name, act, input{args: positional, after: after})
 	var usage *usageError
 	if errors.As(err, &usage) {
 		usage.verb = v.name

@@ -30,6 +30,12 @@ type AuditEntry struct {
 	LeftOut uint64            `json:"left_out,omitempty"` // earlier refusals of the same kind without their own entry
 }
 
+// IsRefusal reports whether an entry is of a caller that may change nothing, or of a verb that never asked for its change.
+// Such entries must not displace those of changes.
+func (e AuditEntry) IsRefusal() bool {
+	return e.Outcome == CodeForbidden || e.Route == OpReportRefusal.pattern
+}
+
 // OutcomeOK is the outcome of a change that was made.
 const OutcomeOK = "ok"
 
@@ -64,6 +70,7 @@ type draft struct {
 	mu    sync.Mutex
 	entry AuditEntry
 	plain string // the message, where the error might repeat what was sent
+	step  bool   // it only prepares a change, and is recorded if it fails
 }
 
 // Note adds what a change was about to its entry in the audit log. It must never be given the value of a variable, nor anything else that
@@ -114,6 +121,10 @@ func (s *Server) begin(route Route, r *http.Request) *draft {
 		rec.entry.What = clip(r.PathValue(strings.TrimSuffix(part, "}")))
 	}
 	rec.about(r.PathValue("app"))
+	if word, ok := strings.CutPrefix(route.word, ifRefused); ok {
+		rec.entry.What, rec.step = word, true
+		rec.about(r.Header.Get(appsHeader))
+	}
 	for _, key := range recorded() {
 		rec.note(key, r.PathValue(key))
 	}
@@ -122,7 +133,7 @@ func (s *Server) begin(route Route, r *http.Request) *draft {
 
 // finish records what came of a change. It returns before the answer is sent, so that nobody hears of a change that is not in the log.
 func (s *Server) finish(rec *draft, value any, err error) {
-	if rec == nil {
+	if rec == nil || rec.step && err == nil {
 		return
 	}
 	rec.mu.Lock()
@@ -140,7 +151,7 @@ func (s *Server) finish(rec *draft, value any, err error) {
 			e.Message = rec.plain
 		}
 	}
-	if e.Outcome == CodeForbidden {
+	if e.IsRefusal() || rec.step {
 		s.refusals.take(e, s.access.Record)
 		return
 	}
@@ -176,7 +187,7 @@ func (r *refusals) take(e AuditEntry, record func(AuditEntry)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	caller := fmt.Sprintf("%s %s %s %d", e.Caller.Certificate, e.Caller.Serial, e.Caller.Via, e.Caller.UID)
-	kind := caller + "\x00" + e.What + "\x00" + e.App
+	kind := caller + "\x00" + e.What + "\x00" + e.App + "\x00" + e.Outcome
 	for _, key := range slices.Sorted(maps.Keys(e.Args)) {
 		kind += "\x00" + key + "=" + e.Args[key]
 	}
@@ -184,7 +195,9 @@ func (r *refusals) take(e AuditEntry, record func(AuditEntry)) {
 		kind = caller
 	}
 	if old := r.recent[kind]; old != nil {
-		old.last, old.since = e, old.since+1
+		if e.IsRefusal() { // else it is one more of the parallel requests of a failed upload
+			old.last, old.since = e, old.since+1
+		}
 		return
 	}
 	record(e)

@@ -135,8 +135,11 @@ func (c *Client) UpgradeOutcome(ctx context.Context) (Upgrade, error) {
 // Ask has an operation carried out by the client's node; parts are the open parts of its path, in their order. The methods of Client are what is asked most.
 func Ask[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in In, parts ...string) (answer Out, err error) {
 	method, path := pathOf(o.pattern, parts)
-	if o.word != "" && c.change != nil {
+	if isChange(o.word) && c.change != nil {
 		c.change()
+	}
+	if scope, ok := any(in).(Scope); ok {
+		attemptOf(ctx).noteApps(scope.Apps)
 	}
 	var body []byte
 	switch v := any(in).(type) {
@@ -153,6 +156,7 @@ func Ask[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in I
 		}
 	}
 	response, err := c.send(ctx, method, path, body)
+	attemptOf(ctx).noteAnswer(c, o.word, err)
 	if err != nil {
 		return answer, err
 	}
@@ -182,6 +186,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*h
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)
 	}
+	attemptOf(ctx).setHeader(request.Header)
 	response, err := c.http.Do(request)
 	if err != nil {
 		var wrapped *url.Error

@@ -106,6 +106,8 @@ type Change struct {
 	Release uint64 `json:"release"` // release that holds now
 	// Alone is set where workers are started and none of a former release serves: nothing goes on if they fail.
 	Alone bool `json:"alone,omitempty"`
+	// Guards says which passwords and address rules a rollback has changed, such as "removes basic_auth".
+	Guards string `json:"guards,omitempty"`
 }
 
 // WorkerReady is the Status of a worker that is given connections.

@@ -12,7 +12,7 @@ import (
 type Operation[In, Out any] struct {
 	pattern string // method and path, such as "POST /v1/apps/{app}/scale"
 	role    string // least role that gets it from elsewhere; roleServer: only users of the servers themselves; rolePeer: only other servers
-	word    string // in the audit log; "" = it changes nothing and is not recorded; in braces: that part of the path
+	word    string // in the audit log; "" = it changes nothing and is not recorded; in braces: that part of the path; see ifRefused
 }
 
 // LineOperation is one whose answer are log lines.
@@ -23,6 +23,12 @@ const (
 	roleServer = "server"
 	rolePeer   = "peer"
 )
+
+// ifRefused begins the word of an operation that changes nothing itself, but belongs to a change. It is recorded only if it fails.
+const ifRefused = "?"
+
+// isChange reports whether an operation with this word changes something.
+func isChange(word string) bool { return word != "" && !strings.HasPrefix(word, ifRefused) }
 
 // What operators ask for: apps.
 var (
@@ -43,11 +49,13 @@ var (
 	OpTend     = Operation[Order, []OrderAnswer]{"POST /v1/orders/{order}", RoleAdmin, "{order}"}
 	OpPromote  = Operation[None, Change]{"POST /v1/apps/{app}/promote", RoleAdmin, "promote"}
 	// OpMissingChunks and OpKeepChunks bring the files of a release to the node before anything of it is changed: what is recorded is its start.
-	OpMissingChunks = Operation[ChunkNames, ChunkNames]{"POST /v1/chunks/missing", RoleAdmin, ""}
-	OpKeepChunks    = Operation[Blob, None]{"POST /v1/chunks", RoleAdmin, ""}
+	OpMissingChunks = Operation[ChunkNames, ChunkNames]{"POST /v1/chunks/missing", RoleAdmin, ifRefused + "deploy"}
+	OpKeepChunks    = Operation[Blob, None]{"POST /v1/chunks", RoleAdmin, ifRefused + "deploy"}
 	OpLook          = Operation[LookRequest, []Look]{"POST /v1/look", RoleAdmin, ""}
 	// OpKept changes nothing, though it is a POST: values must not stand in a path. An admin, who may ask, may also have the app print them.
 	OpKept = Operation[KeptRequest, KeptAnswer]{"POST /v1/apps/{app}/secrets", RoleAdmin, ""}
+	// OpReportRefusal records a verb that was refused before it asked for its change: see Attempt.
+	OpReportRefusal = Operation[RefusalReport, None]{"POST /v1/refusals", RoleViewer, ifRefused + "change"}
 )
 
 // What operators ask for: servers. What makes or shows something that outlives the certificate of an admin is for the servers' own users alone: other

@@ -35,7 +35,7 @@ func (c *records) record(e api.AuditEntry) {
 	text, err := json.Marshal(e)
 	if err == nil {
 		kept := c.audit
-		if e.Outcome == api.CodeForbidden {
+		if e.IsRefusal() {
 			kept = c.refused
 		}
 		err = kept.Append(text)

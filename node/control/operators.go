@@ -15,6 +15,7 @@ import (
 
 func (c *records) routes() []api.Route {
 	return []api.Route{api.OpWhoAmI.By(c.whoAmI), api.OpAudit.By(c.audited), api.OpOperators.By(c.operators), api.OpCreateOperator.By(c.createOperator), api.OpRevokeOperator.By(c.revokeOperator),
+		api.RefusalRoute(),
 		// The verb ends the process itself, by a signal: all that is left to do here is the entry in the audit log.
 		api.OpKill.By(func(context.Context, api.Request, api.None) (api.None, error) { return api.None{}, nil })}
 }
