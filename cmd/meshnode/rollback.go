@@ -42,6 +42,7 @@ func rollbackVerb() verb {
 						changed, err := client.Rollback(ctx, name, release)
 						if err == nil {
 							sayFormer(ctx, c, client, changed)
+							warnOfGuards(c, changed)
 						}
 						return changed, err
 					},
@@ -66,5 +67,13 @@ func sayFormer(ctx context.Context, c *console, client *api.Client, changed api.
 	case len(r.Changed) == 0:
 		c.say("%s: release %d differs from the one before it in nothing that is kept: its workers run the files that are on the servers now. For older ones put those back, then: meshnode reload %s",
 			changed.App, r.Release, api.Word(changed.App))
+	}
+}
+
+// warnOfGuards says that a rollback has brought back the passwords and address rules of its release, which may open a site.
+func warnOfGuards(c *console, changed api.Change) {
+	if changed.Guards != "" {
+		c.say("warning: %s has the passwords and address rules of the former release again: the rollback %s; "+
+			"if they are to stay, set them again now", changed.App, changed.Guards)
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"maps"
 	"os"
@@ -31,10 +32,20 @@ func serveVerb() verb {
 			fs.BoolVar(&f.replace, "replace", false, "take the place of the app of that name, worker by worker; options that are not mentioned stay")
 			fs.BoolVar(&f.here, "here", false, "serve in this process until Ctrl-C; no node is needed")
 			fs.BoolVar(&f.listing, "ftp", false, "list folders that have no index.html")
-			fs.StringVar(&f.user, "basic-auth-username", "", "`name` that clients have to give, with a password")
-			fs.StringVar(&f.password, "basic-auth-password", "", "`password` that clients have to give")
+			fs.Func("basic-auth-username", "`name` that clients have to give, with a password", setCredential(&f.user))
+			fs.Func("basic-auth-password", "`password` that clients have to give", setCredential(&f.password))
 			return withPM2(fs, f.serve)
 		},
+	}
+}
+
+// setCredential refuses an empty value, as an unset shell variable gives it: the files would be open to every client.
+func setCredential(field *string) func(string) error {
+	return func(value string) error {
+		if *field = value; value == "" {
+			return errors.New("it is empty; give a value, or leave out both flags to serve the files without a password")
+		}
+		return nil
 	}
 }
 

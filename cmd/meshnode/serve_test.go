@@ -63,3 +63,12 @@ func TestServeWithPassword(t *testing.T) {
 		}
 	}
 }
+
+// Unset shell variables give both flags an empty value.
+func TestServeRefusesEmptyCredentials(t *testing.T) {
+	term, f := cluster(t, none)
+	code := term.execute(t.Context(), []string{"serve", "-basic-auth-username", "", "-basic-auth-password", ""})
+	if code == exitDone || len(f.started) > 0 || !strings.Contains(term.errs.String(), "it is empty") {
+		t.Errorf("exit %d, %d apps started: %s", code, len(f.started), term.errs)
+	}
+}

@@ -9,6 +9,7 @@
 // Errors: *api.Error where the operator can act on it.
 //
 // Read control.go, then status.go, servers.go, explain.go and turnout.go (the whole cluster), local.go, warnings.go, refused.go, clocks.go and exits.go
-// (this node), apps.go, releases.go, rollout.go, placement.go and readable.go (apps), services.go (workers on standby), logs.go, heldback.go and
+// (this node), apps.go, releases.go, guards.go, rollout.go, placement.go and readable.go (apps), services.go (workers on standby), logs.go,
+// heldback.go and
 // locallogs.go (output), audits.go and operators.go (records), rescue.go and recovery.go (lost servers), upgrade.go and peers.go.
 package control

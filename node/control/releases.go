@@ -98,9 +98,14 @@ func keysOf(all []spec.Difference) (out []string) {
 
 // rollback makes a new release with the content of a former one. While a release is being rolled out, 0 and the number before take that one back. A rollout may come to its end at the same moment: then the release that is served is what there is to go back from.
 func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackRequest) (api.Change, error) {
+	before := c.cluster.State().Apps.Named(r.App)
 	change, err := c.goBack(ctx, r.App, in.Release)
 	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Named(r.App).Rollout.Open() {
-		return c.goBack(ctx, r.App, in.Release)
+		change, err = c.goBack(ctx, r.App, in.Release)
+	}
+	if err == nil {
+		change.Guards = changedGuards(before, c.cluster.State().Apps.Named(r.App))
+		api.Note(ctx, "guards", change.Guards)
 	}
 	return change, err
 }
