@@ -10,6 +10,6 @@
 //
 // Read control.go, then status.go, servers.go, explain.go and turnout.go (the whole cluster), local.go, warnings.go, refused.go, clocks.go and exits.go
 // (this node), apps.go, releases.go, guards.go, rollout.go, placement.go and readable.go (apps), services.go (workers on standby), logs.go,
-// heldback.go and
-// locallogs.go (output), audits.go and operators.go (records), rescue.go and recovery.go (lost servers), upgrade.go and peers.go.
+// heldback.go and locallogs.go (output), audits.go and operators.go (records), rescue.go and recovery.go (lost servers),
+// upgrade.go and peers.go.
 package control
