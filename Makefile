@@ -28,7 +28,7 @@ bench: e2e/bench/node_modules/.package-lock.json ## meshnode beside PM2: request
 	$(GO) build -o bin/bench ./e2e/bench && exec bin/bench -rounds $(ROUNDS) -only "$(ONLY)"
 
 bench-proxies: e2e/bench/node_modules/.package-lock.json ## beside NGINX, HAProxy, Caddy, PM2 and Node's cluster (apt-get install nginx libnginx-mod-stream haproxy caddy wrk nghttp2-client): 40 minutes a round, into the same file
-	$(GO) build -o bin/bench ./e2e/bench && exec bin/bench -rounds $(ROUNDS) -only "$(ONLY)" proxies
+	$(GO) build -o bin/bench ./e2e/bench && exec bin/bench -rounds $(ROUNDS) -only "$(ONLY)" -before "$(abspath $(BEFORE))" proxies
 
 sim: ## the policy in simulation, 4 to 1,000 nodes, into balancer/SIMULATION.md; some minutes
 	$(GO) test ./balancer/sim -count=1 -timeout=60m -v -run '^TestWhole$$' -args -whole $(CURDIR)/balancer/SIMULATION.md

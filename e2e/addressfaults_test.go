@@ -412,13 +412,13 @@ func longestVacancy(all []lab.Sample) (longest time.Duration) {
 	return longest
 }
 
-// A server of the last release stays in a cluster that has an address, and can hold the address after its upgrade.
+// A server of a release without addresses stays in a cluster that has an address, and can hold the address after its upgrade.
 func TestAddressBesideAnOlderRelease(t *testing.T) {
 	addressRounds(t)
 	s := emptySegment(t, 2)
 	ip, first := s.SpareIP(0), s.Host(1).Start("-join", s.Host(1).IP)
 	old := s.Host(2).Prepare("-join", first.IP)
-	old.Program = lab.Release(t, released()[len(released())-1])
+	old.Program = lab.Release(t, released()[1])
 	old.Restart()
 	first.Voters(time.Minute, 2, 1)
 	first.Must("set", "address="+ip, "acme_dns=/bin/true")

@@ -112,7 +112,7 @@ func TestHTTP2Clients(t *testing.T) {
 				t.Errorf("%s: %s: %v\n%s", n.Name, c.line, err, out)
 			}
 		}
-		if got := consoleResult(t, n, "https://"+n.IP+"/page"); !strings.Contains(got, "h2 100 20971520 413 a=1; b=2 chat 300000 true") {
+		if got := consoleResult(t, n, "https://"+n.IP+"/page", "--ignore-certificate-errors"); !strings.Contains(got, "h2 100 20971520 413 a=1; b=2 chat 300000 true") {
 			t.Errorf("%s: Chromium: %s", n.Name, got)
 		}
 	}
@@ -123,11 +123,11 @@ func TestHTTP2Clients(t *testing.T) {
 }
 
 // consoleResult opens a page in Chromium, and returns the line of its console that has the result.
-func consoleResult(t *testing.T, n *lab.Node, url string) string {
+func consoleResult(t *testing.T, n *lab.Node, url string, flags ...string) string {
 	t.Helper()
 	// Network namespaces need root, and as root Chromium starts only without its sandbox.
-	cmd := n.Command("timeout", "180", "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server",
-		"--ignore-certificate-errors", "--enable-logging=stderr", "--user-data-dir="+t.TempDir(), url)
+	cmd := n.Command("timeout", slices.Concat([]string{"180", "chromium", "--headless", "--no-sandbox", "--disable-gpu",
+		"--disable-background-networking", "--no-proxy-server", "--enable-logging=stderr", "--user-data-dir=" + t.TempDir()}, flags, []string{url})...)
 	log, err := cmd.StderrPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		t.Fatal(err)

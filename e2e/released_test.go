@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ func released() []string {
 	return []string{
 		"efb9603af52148ac24c38426fedb444b476dc549",
 		"f3107b5113a111da4f58f1e36c275e53c49063a7",
+		"ab00f981d217b88e6f08ed853498a6f147ac531d",
 	}
 }
 
@@ -189,20 +191,31 @@ func (p *past) together(upgraded int) {
 		}
 		lab.Eventually(p.t, 10*time.Second, func() error { return agreed(n) })
 	}
-	if r := p.nodes[upgraded].Run("start", "-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432"); !strings.Contains(r.Err, "does not know serves") {
-		p.t.Errorf("connect, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
+	site := func(flags ...string) []string {
+		return slices.Concat([]string{"-n", "guarded", "-host", "site.test", "-tls", "off"}, flags, []string{lab.App(p.t, "release.js"), "--", "3600"})
+	}
+	p.refuses(upgraded, "own_port", site("-no-own-port"))
+	if p.old == lab.Release(p.t, released()[0]) || p.old == lab.Release(p.t, released()[1]) {
+		p.refuses(upgraded, "serves", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432"})
+		p.refuses(upgraded, "deny", site("-deny", "all")) // that server would let everybody in
 	}
 	p.sites(upgraded)
 	p.deploys(upgraded)
 }
 
+// refuses expects that start refuses a key which the old servers do not know.
+func (p *past) refuses(upgraded int, key string, args []string) {
+	p.t.Helper()
+	if r := p.nodes[upgraded].Run("start", args...); r.Code == 0 || !strings.Contains(r.Err, "does not know "+key) {
+		p.t.Errorf("%s, with %d of 3 servers upgraded: exit %d\n%s%s", key, upgraded+1, r.Code, r.Out, r.Err)
+	}
+}
+
 // sites asks for a site while an old server is there. The first release knows none.
 func (p *past) sites(upgraded int) {
 	p.t.Helper()
-	if r := p.nodes[upgraded].Run("start", "-n", "guarded", "-host", "site.test", "-tls", "off", "-deny", "all", lab.App(p.t, "release.js"), "--", "3600"); r.Code == 0 || !strings.Contains(r.Err, "does not know deny") {
-		p.t.Errorf("a guard, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err) // that server would let everybody in
-	}
-	r := p.nodes[upgraded].Run("start", "-n", "site", "-host", "site.test", "-tls", "off", lab.App(p.t, "release.js"), "--", "3600")
+	r := p.nodes[upgraded].Run("start", "-n", "site", "-host", "site.test", "-tls", "off", "-sticky", "cookie", "-total", "1",
+		lab.App(p.t, "release.js"), "--", "3600")
 	switch {
 	case p.old == lab.Release(p.t, released()[0]):
 		if r.Code == 0 || !strings.Contains(r.Err, "knows no sites") {
@@ -220,6 +233,10 @@ func (p *past) sites(upgraded int) {
 			}
 			return err
 		})
+		_, h, err := situation{host: "site.test", path: "/"}.ask(p.l.Client(true), n)
+		if err != nil || len(h["Set-Cookie"]) != 1 || h["Meshnode-Cookie"] != nil {
+			p.t.Errorf("the sticky cookie at %s, with %d of 3 servers upgraded: %v, %v", n.Name, upgraded+1, h, err)
+		}
 	}
 	p.must(2, "delete", "site")
 }

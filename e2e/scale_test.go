@@ -319,7 +319,7 @@ func TestAtScaleSmallDisk(t *testing.T) {
 func TestAtScaleBesideFormerRelease(t *testing.T) {
 	l, nodes := scaleCluster(t, 1)
 	old := l.AddHost().Prepare("-join", nodes[0].IP+":7946")
-	old.Program = lab.Release(t, released()[len(released())-1])
+	old.Program = lab.Release(t, released()[1])
 	old.Restart()
 	nodes[0].Voters(30*time.Second, 2, 1)
 	nodes = append(nodes, old)

@@ -31,7 +31,7 @@ func isolate(ctx context.Context, o options, j job, round int) (result, error) {
 		return result{}, err
 	}
 	defer os.RemoveAll(dir) // the whole scratch folder goes at the end in any case
-	j.Bin, j.Here, j.Dir = o.bin, o.here, dir
+	j.Bin, j.Before, j.Here, j.Dir = o.bin, o.before, o.here, dir
 	if j.openLoop() {
 		j.Count = round // another seed in each round, the same for all contenders
 	}

@@ -36,6 +36,7 @@ type job struct {
 	Workers   int    `json:"workers,omitempty"`
 	Count     int    `json:"count,omitempty"`
 	Bin       string `json:"bin"`
+	Before    string `json:"before,omitempty"`
 	Here      string `json:"here"`
 	Dir       string `json:"dir"`
 }

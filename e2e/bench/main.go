@@ -19,6 +19,7 @@ import (
 // options are what the benchmark is told.
 type options struct {
 	bin     string // the meshnode to measure; "" = build it
+	before  string // an earlier build to compare it with; "" = none
 	here    string // the folder of this program's source
 	only    string // names of jobs, separated by commas; "" = all
 	rounds  int
@@ -47,6 +48,7 @@ func main() {
 	}
 	var o options
 	flag.StringVar(&o.bin, "bin", "", "the meshnode to measure (default: build it)")
+	flag.StringVar(&o.before, "before", "", "proxies: the absolute path of an earlier build to compare with")
 	flag.StringVar(&o.here, "here", filepath.Join("e2e", "bench"), "folder of the benchmark")
 	flag.StringVar(&o.only, "only", "", "only the jobs whose name contains one of these, separated by commas; their results are printed, and not kept")
 	flag.IntVar(&o.rounds, "rounds", 2, "how often everything is run")

@@ -21,6 +21,7 @@ const (
 
 	kindDirectives = "directives"
 	kindHTTP2      = "http2"
+	kindBuilds     = "builds"
 )
 
 // The fronts.
@@ -56,6 +57,7 @@ func proxyJobs() []job {
 	add(kindHeld, "idle connections", "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
 	add(kindHTTP2, "http2", "", nginxHTTPS, haproxyHTTPS, meshHTTPS)
 	add(kindDirectives, directives, "", meshHTTP)
+	add(kindBuilds, builds, "", meshHTTP, meshHTTP2)
 	for _, mode := range skewModes {
 		who := []string{nginxHTTP + least, haproxyHTTP + least, caddy + least, meshHTTP2}
 		switch mode {
@@ -82,7 +84,7 @@ func proxyJobs() []job {
 // isFront reports whether a job has a front, and no supervisor.
 func (j job) isFront() bool {
 	switch j.Kind {
-	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2:
+	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2, kindBuilds:
 		return true
 	}
 	return false
@@ -117,6 +119,8 @@ func runFront(ctx context.Context, j job, r *result) (err error) {
 		err = runHeld(ctx, j, f, r)
 	case kindHTTP2:
 		err = runHTTP2(ctx, j, f, r)
+	case kindBuilds:
+		err = runBuilds(ctx, j, f, r)
 	case kindDirectives:
 		err = runDirectives(ctx, j, f, r)
 	case kindSkew, kindRates:

@@ -210,7 +210,11 @@ func usersOf(v value) (map[string]string, error) {
 func usersIn(v value) (map[string]string, error) {
 	switch v.kind {
 	case object:
-		return v.object()
+		users, err := v.object()
+		if err == nil && len(users) == 0 && len(v.keys) > 0 { // the site would be open
+			err = fmt.Errorf("%s has no password; give one, or set the variable that it comes from", clip(v.keys[0].key))
+		}
+		return users, err
 	case text, list:
 		words, err := v.texts()
 		if err != nil {

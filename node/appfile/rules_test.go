@@ -1,8 +1,10 @@
 package appfile
 
 import (
+	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -129,6 +131,30 @@ func TestBeginnings(t *testing.T) {
 	for _, key := range []string{"admin", "*", "/a*b", "x/*.php", "=a"} {
 		if _, _, err := load(t, dir, "ecosystem.json", `{"apps": [{"script": "server.js", "hosts": "a.test", "locations": {"`+key+`": {}}}]}`); err == nil {
 			t.Errorf("%s is taken", key)
+		}
+	}
+}
+
+// A guard that cannot be read must not leave its site open.
+func TestUnreadableGuardsAreRefused(t *testing.T) {
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skip("no node in PATH")
+	}
+	for keys, want := range map[string]string{
+		"basic_auth: { ann: process.env.UNSET }":                         "basic_auth: ann has no password",
+		"locations: { '/a': { basicAuth: { ann: process.env.UNSET } } }": "ann has no password",
+		"client_ca: ['a.pem', 'b.pem']":                                  "client_ca: ",
+		"rate_limit: '100 a minute'":                                     "rate_limit: ",
+		"basic_auth: { ann: 'secret', bob: process.env.UNSET }":          "<nil>",
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "server.js"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := load(t, dir, "ecosystem.config.js", "module.exports = { apps: [{ script: 'server.js', hosts: 'a.test', "+keys+" }] }",
+			func(s *Source) { s.Environ = os.Environ() })
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", keys, err, want)
 		}
 	}
 }

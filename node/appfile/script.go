@@ -20,6 +20,7 @@ const scriptTime = 20 * time.Second
 
 // loader imports the file named by its argument and writes what it exports to descriptor 3, or where and why it failed. Standard output
 // stays the file's own. A regular expression, which JSON has no form for, is written as a text between slashes.
+// A user whose password is undefined stays as null: without users, the site would be open.
 // A max_restarts of Infinity is written as a text too, because null would mean the default.
 const loader = `
 const fs = require('fs'), url = require('url'), file = process.argv[1];
@@ -36,6 +37,8 @@ const fail = (e) => {
   }
   answer({ error: (e && e.name && e.name !== 'Error' ? e.name + ': ' : '') + message, line });
 };
+const keepUsers = (k, x) => (/^basic[_-]?auth$/i.test(k) && x && x.constructor === Object
+  ? Object.fromEntries(Object.entries(x).map(([k, v]) => [k, v ?? null])) : x);
 process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);
 process.on('exit', () => { if (!done) fs.writeSync(3, JSON.stringify({ error: 'it ends the program before it has exported anything', line: 0 })); });
@@ -50,7 +53,7 @@ const load = async () => { // import knows its endings in lower case only
 load().then(async (m) => {
   const v = await ('default' in m ? m.default : m);
   if (typeof v === 'function') return answer({ error: 'it exports a function; export the object that the function returns', line: 0 });
-  const plain = JSON.stringify(v, (k, x) => (x instanceof RegExp || (x === Infinity && /^max_?restarts$/i.test(k)) ? String(x) : x));
+  const plain = JSON.stringify(v, (k, x) => (x instanceof RegExp || (x === Infinity && /^max_?restarts$/i.test(k)) ? String(x) : keepUsers(k, x)));
   if (plain === undefined) return answer({ error: 'it exports nothing', line: 0 });
   answer({ exports: JSON.parse(plain) });
 }).catch(fail);

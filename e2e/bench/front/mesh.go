@@ -24,6 +24,8 @@ const onTheWay = 2
 
 // Mesh is a cluster of meshnode on loopback addresses. Its servers are workers.
 type Mesh struct {
+	Subnet int // Subnet is the third number of its addresses, so that two clusters can run side by side.
+
 	bin    string
 	dir    string
 	policy string
@@ -144,9 +146,9 @@ func (m *Mesh) certified(ctx context.Context) error {
 	return err
 }
 
-// add starts one more node, at 127.0.0.<place>.
+// add starts one more node, at 127.0.<Subnet>.<place>.
 func (m *Mesh) add(name string, place int, flags ...string) error {
-	n := &node{name: name, ip: fmt.Sprintf("127.0.0.%d", place), data: filepath.Join(m.dir, name)}
+	n := &node{name: name, ip: fmt.Sprintf("127.0.%d.%d", m.Subnet, place), data: filepath.Join(m.dir, name)}
 	join := n.ip
 	if len(m.nodes) > 0 {
 		join = m.nodes[0].ip

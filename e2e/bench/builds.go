@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"meshnode/e2e/bench/contender"
+	"meshnode/e2e/bench/front"
+)
+
+const (
+	builds     = "two builds"
+	buildTurns = 30 // of each build, for each protocol
+)
+
+// runBuilds compares the CPU time for a request with that of an earlier build. Both clusters run side by side and take short
+// turns, because whole rounds differ by more than the few percent that matter here.
+func runBuilds(ctx context.Context, j job, now front.Front, r *result) (err error) {
+	if j.Before == "" {
+		return fmt.Errorf("no earlier build: name one with BEFORE=: %w", errors.ErrUnsupported)
+	}
+	dir := filepath.Join(j.Dir, "before")
+	before, err := front.New(j.Contender, j.Before, dir)
+	s, serviceErr := j.cheap()
+	if err := errors.Join(err, serviceErr, os.Mkdir(dir, 0o755)); err != nil {
+		return err
+	}
+	before.(*front.Mesh).Subnet = 1
+	defer func() { err = errors.Join(err, before.Close()) }()
+	if err := errors.Join(now.Open(ctx, s), before.Open(ctx, s)); err != nil {
+		return err
+	}
+	settled()
+	for protocol, turn := range map[string]func(context.Context, string, []int) (float64, error){"http1": turnOfHTTP1, "http2": turnOfHTTP2} {
+		var costs [2][]float64
+		var ratios []float64
+		for i := range buildTurns {
+			for _, k := range []int{i % 2, 1 - i%2} {
+				f := []front.Front{before, now}[k]
+				cost, err := turn(ctx, "http://"+f.Doors()[0]+"/", append(f.Processes().Own, f.Processes().Back...))
+				if err != nil {
+					return err
+				}
+				costs[k] = append(costs[k], cost)
+			}
+			ratios = append(ratios, costs[1][i]/costs[0][i])
+		}
+		r.Figures[protocol+"_before_us"], r.Figures[protocol+"_us"] = median(costs[0]), median(costs[1])
+		r.Figures[protocol+"_more_percent"] = 100 * (median(ratios) - 1)
+	}
+	return nil
+}
+
+func turnOfHTTP1(ctx context.Context, url string, nodes []int) (float64, error) {
+	turn := result{Figures: make(map[string]float64)}
+	err := saturation{url: url, conns: forwardConns, time: time.Second, parties: []party{{"nodes", nodes}}}.run(ctx, &turn, "")
+	if failed := turn.Figures["failed"]; err == nil && failed > 0 {
+		err = fmt.Errorf("%.0f requests failed", failed)
+	}
+	return turn.Figures["nodes_us"], err
+}
+
+func turnOfHTTP2(ctx context.Context, url string, nodes []int) (float64, error) {
+	const requests = 16000
+	before := contender.CPU(nodes)
+	out, err := exec.CommandContext(ctx, "h2load", "-c16", "-m8", fmt.Sprint("-n", requests), url).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), fmt.Sprintf(" %d succeeded", requests)) {
+		return 0, errors.Join(err, fmt.Errorf("h2load: %s", contender.Last(string(out), 900)))
+	}
+	return float64((contender.CPU(nodes) - before).Microseconds()) / requests, nil
+}
+
+func buildsTable(results []result) string {
+	head := []string{"front", "HTTP/1.1 before", "now", "more, %", "HTTP/2 before", "now", "more, %"}
+	return table("Beside an earlier build: CPU time of the nodes, us a request", head,
+		rowsOf(results, kindBuilds, "", len(head), func(_, name string, rs []result) []string {
+			row := []string{policyOf(name)}
+			for _, p := range []string{"http1", "http2"} {
+				row = append(row, figure(rs, p+"_before_us", "%.1f"), figure(rs, p+"_us", "%.1f"), spread(rs, p+"_more_percent", "%.1f"))
+			}
+			return row
+		}))
+}
