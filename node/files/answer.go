@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"time"
 )
 
 // answer sends a file.
@@ -18,7 +19,13 @@ func (f file) answer(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f.head(w.Header(), f.content)
-	http.ServeContent(w, r, f.name, f.Modified, f)
+	now, modified := time.Now(), f.Modified
+	if modified.After(now) { // else clients would keep the file until then, whatever changes (RFC 9110, 8.8.2.1)
+		modified = now
+	}
+	normalizeConditions(r.Header, now)
+	normalizeRange(r, f.Size)
+	http.ServeContent(w, r, f.name, modified, f)
 }
 
 // refuse answers that a file cannot be had.
