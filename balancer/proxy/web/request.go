@@ -12,15 +12,15 @@ import (
 type requestInfo struct {
 	client   netip.AddrPort
 	minor    byte
-	headOnly bool // its head alone is asked for
-	ends     bool // the client's connection ends with it
-	safe     bool // it may be sent twice
-	upgrades bool // the connection is to change its protocol
-	holds    bool // a peer holds the body back until there is a worker
-	trailers bool // fields behind a body in chunks are taken
-	gzip     bool // a compressed answer is taken
-	weakTags bool // the client asks whether a compressed answer is still valid
-	repeats  int  // how often it was given to another target though the one before may have read it (count)
+	headOnly bool   // its head alone is asked for
+	ends     bool   // the client's connection ends with it
+	safe     bool   // it may be sent twice
+	upgrade  []byte // the protocols that the client offers to change to; nil = none
+	holds    bool   // a peer holds the body back until there is a worker
+	trailers bool   // fields behind a body in chunks are taken
+	gzip     bool   // a compressed answer is taken
+	weakTags bool   // the client asks whether a compressed answer is still valid
+	repeats  int    // how often it was given to another target though the one before may have read it (count)
 	sticky   stickiness
 	local    netip.AddrPort // that the client has connected to, if the workers are told of it
 	port     int            // of the worker; 0 = the usual one
@@ -30,7 +30,7 @@ type requestInfo struct {
 // describe notes what has to be known of a request when its head is gone.
 func (x *exchange) describe(r *http1.Request, m *routing) {
 	c, fromPeer := x.c, x.c.arrival.Peer != ""
-	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrades: r.Switch != nil,
+	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrade: bytes.Clone(r.Switch),
 		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site)}
 	grpc := x.hasGRPCWorkers()
 	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE

@@ -71,7 +71,7 @@ func TestTimeToFinishARefusedUpload(t *testing.T) {
 	refused := func() *peer {
 		p := newClient(t).begin(1, post+"|content-length=999999").write("HTTP/1.1 413 \r\nContent-Length: 0\r\n\r\n")
 		p.last().stream.Close(false)
-		return p.expect(":status=413|content-length=0 END").wait(time.Second / 2).raw(frameData, 0, 1, "x")
+		return p.expect(":status=413|content-length=0 END").wait(time.Second/2).raw(frameData, 0, 1, "x")
 	}
 	refused().wait(uploadPause - time.Second).expect("").wait(time.Second).expect("RST 1 NO_ERROR")
 	p := refused()
