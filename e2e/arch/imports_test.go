@@ -65,6 +65,7 @@ var table = map[string][]uses{
 		{"balancer/proxy/web/http1", "what is read and written"},
 		{"balancer/proxy/web/http1/vectors", "tests send them through to other readers"},
 		{"golang.org/x/net/http2", "tests open WebSockets on streams"},
+		{"golang.org/x/net/http2/hpack", "tests write the metadata of calls"},
 		{"balancer/proxy/web/http2", "turns streams into HTTP/1.1 and back"},
 		{"balancer/proxy/nonblock", "sets a socket's option on the loop"},
 		{"github.com/klauspost/compress/gzip", "compresses answers"},
@@ -557,6 +558,7 @@ var testTable = map[string][]uses{
 	"e2e": {
 		{"golang.org/x/net/dns/dnsmessage", "plays a name server"},
 		{"golang.org/x/net/http2", "floods of frames, and WebSockets on streams"},
+		{"golang.org/x/net/http2/hpack", "tests write the metadata of calls"},
 		{"node/api", "reads what the control API answers, with its own types"},
 		{"mesh/mux", "plays a server that lies, with a certificate that is in order"},
 		{raft, "says what such a server says"},

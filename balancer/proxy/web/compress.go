@@ -62,9 +62,9 @@ func (x *exchange) compress(a *http1.Answer) {
 		size = a.Size
 	}
 	switch {
-	case !x.about.gzip || a.Status == 204 || a.Status == 206:
+	case !x.about.encoding.gzip || a.Status == 204 || a.Status == 206:
 	case a.Status == 304:
-		if a.Promised = -1; x.about.weakTags {
+		if a.Promised = -1; x.about.encoding.weakTags {
 			markCompressed(a)
 		}
 	case size >= 0 && size < squeezeLeast || !compressible(a):

@@ -126,11 +126,11 @@ type stickiness struct {
 
 func (c *client) stickinessOf(r *http1.Request, m *routing) stickiness {
 	if c.arrival.Peer == "" {
-		return stickiness{cookie: cookieOf(r, m.site.cookie), secure: m.secure}
+		return stickiness{cookie: cookieOf(r, m.site.inner.cookie), secure: m.secure}
 	}
 	switch told := field(&r.Head, fieldCookie); len(told) {
 	case 0: // the first server is of an older release
-		return stickiness{cookie: cookieOf(r, m.site.cookie), secure: string(field(&r.Head, fieldProto)) == "https"}
+		return stickiness{cookie: cookieOf(r, m.site.inner.cookie), secure: string(field(&r.Head, fieldProto)) == "https"}
 	case cookieSize:
 		return stickiness{cookie: string(told), relayed: true}
 	}
@@ -157,8 +157,8 @@ func (x *exchange) takeCookie(up *upstream, a *http1.Answer) (value string) {
 }
 
 // setCookie gives the client a new cookie, unless caches would give it to other clients too.
-func (x *exchange) setCookie(a *http1.Answer, value string) {
-	if value != "" && x.about.sticky.relayed {
+func (s *stickiness) setCookie(a *http1.Answer, name, value string) {
+	if value != "" && s.relayed {
 		a.Fields = append(a.Fields, http1.Field{Name: []byte(fieldCookie), Value: []byte(value)})
 		return
 	}
@@ -166,8 +166,8 @@ func (x *exchange) setCookie(a *http1.Answer, value string) {
 		return
 	}
 	attributes := "; Path=/; HttpOnly; SameSite=Lax"
-	if x.about.sticky.secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
+	if s.secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
 		attributes = "; Path=/; HttpOnly; Secure; SameSite=None"
 	}
-	a.Fields = append(a.Fields, http1.Field{Name: []byte("Set-Cookie"), Value: []byte(x.site.cookie + "=" + value + attributes)})
+	a.Fields = append(a.Fields, http1.Field{Name: []byte("Set-Cookie"), Value: []byte(name + "=" + value + attributes)})
 }

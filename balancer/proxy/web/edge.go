@@ -42,7 +42,7 @@ const (
 func (c *client) refused(r *http1.Request, m *routing) (why *http1.Refusal) {
 	s := m.site
 	c = c.connection() // the streams of a connection share its count and its certificate
-	if c.overLimit(s.Limit, m) || slices.ContainsFunc(s.inner.limits, func(l *Limit) bool { return c.overLimit(l, m) }) {
+	if c.s.overLimit(s.Limit, m) || slices.ContainsFunc(s.inner.limits, func(l *Limit) bool { return c.s.overLimit(l, m) }) {
 		return nil
 	}
 	if s.Enter != nil && c.arrival.App == "" && !c.enters(s) {
@@ -58,7 +58,7 @@ func (c *client) refused(r *http1.Request, m *routing) (why *http1.Refusal) {
 		m.cert = c.proof.shown
 		return nil
 	case !c.arrival.Secure && !m.secure:
-		if m.reply = c.elsewhere(r); m.reply != nil { // where the certificate is asked for
+		if m.reply = c.s.elsewhere(r); m.reply != nil { // where the certificate is asked for
 			return nil
 		}
 	}
@@ -66,12 +66,12 @@ func (c *client) refused(r *http1.Request, m *routing) (why *http1.Refusal) {
 }
 
 // overLimit counts a request, and sets its reply if the client has sent too many. nil is no limit.
-func (c *client) overLimit(l *Limit, m *routing) bool {
+func (s *shard) overLimit(l *Limit, m *routing) bool {
 	if l == nil {
 		return false
 	}
 	wait, forgotten := l.Take(m.client.Addr(), time.Now())
-	stats := &c.s.e.stats
+	stats := &s.e.stats
 	stats.forgotten.Add(int64(forgotten))
 	if wait > 0 {
 		stats.limited.Add(1)

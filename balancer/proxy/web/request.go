@@ -18,20 +18,27 @@ type requestInfo struct {
 	upgrade  []byte // the protocols that the client offers to change to; nil = none
 	holds    bool   // a peer holds the body back until there is a worker
 	trailers bool   // fields behind a body in chunks are taken
-	gzip     bool   // a compressed answer is taken
-	weakTags bool   // the client asks whether a compressed answer is still valid
-	repeats  int    // how often it was given to another target though the one before may have read it (count)
+	encoding acceptedEncoding
+	repeats  int // how often it was given to another target though the one before may have read it (count)
 	sticky   stickiness
 	local    netip.AddrPort // that the client has connected to, if the workers are told of it
 	port     int            // of the worker; 0 = the usual one
 	rules    *Rules         // nil = there are none, or the peer before this node has applied them
+
+	forbidden *http1.Refusal // answers in place of a worker; see routing.fileOnly
+}
+
+// acceptedEncoding is what a request says about compressed answers.
+type acceptedEncoding struct {
+	gzip     bool // a compressed answer is taken
+	weakTags bool // the client asks whether a compressed answer is still valid
 }
 
 // describe notes what has to be known of a request when its head is gone.
 func (x *exchange) describe(r *http1.Request, m *routing) {
 	c, fromPeer := x.c, x.c.arrival.Peer != ""
 	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrade: bytes.Clone(r.Switch),
-		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site)}
+		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site), forbidden: m.fileOnly}
 	grpc := x.hasGRPCWorkers()
 	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
 	if m.site.Cookie {
@@ -41,8 +48,8 @@ func (x *exchange) describe(r *http1.Request, m *routing) {
 		x.about.local = c.localAddress(r)
 	}
 	if !fromPeer {
-		x.about.gzip = m.site.Compress && r.Minor > 0 && takesGzip(r)
-		x.about.weakTags = x.about.gzip && bytes.Contains(field(&r.Head, "if-none-match"), []byte(`W/"`))
+		x.about.encoding.gzip = m.site.Compress && r.Minor > 0 && takesGzip(r)
+		x.about.encoding.weakTags = x.about.encoding.gzip && bytes.Contains(field(&r.Head, "if-none-match"), []byte(`W/"`))
 		if m.site.Log != nil {
 			x.record.line, x.record.begun = m.open(x.record.line[:0], r), c.s.now()
 		}

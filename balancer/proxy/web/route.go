@@ -111,7 +111,7 @@ func (c *client) admitted(r *http1.Request, m *routing) (why *http1.Refusal) {
 		}
 	}
 	if m.site.Secure && !m.secure && c.arrival.App == "" {
-		if m.reply = c.elsewhere(r); m.reply != nil {
+		if m.reply = c.s.elsewhere(r); m.reply != nil {
 			return nil
 		}
 	}
@@ -142,8 +142,8 @@ func countForward(r *http1.Request) bool {
 }
 
 // elsewhere sends a client to the same place over TLS, nil while there is no certificate for it.
-func (c *client) elsewhere(r *http1.Request) *reply {
-	host := c.secureHost(r)
+func (s *shard) elsewhere(r *http1.Request) *reply {
+	host := s.secureHost(r)
 	if host == "" {
 		return nil
 	}
@@ -155,11 +155,11 @@ func (c *client) elsewhere(r *http1.Request) *reply {
 }
 
 // secureHost is where the host of a request is served over TLS, as a URL without a path; "" while there is no certificate for it.
-func (c *client) secureHost(r *http1.Request) string {
+func (s *shard) secureHost(r *http1.Request) string {
 	var b [256]byte
 	host, port := string(plain(b[:0], r.Host)), 0
-	if c.s.e.o.Secure != nil {
-		port = c.s.e.o.Secure(host)
+	if s.e.o.Secure != nil {
+		port = s.e.o.Secure(host)
 	}
 	switch port {
 	case 0:

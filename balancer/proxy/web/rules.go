@@ -234,7 +234,7 @@ func (c *client) redirected(r *http1.Request, m *routing) *reply {
 	}
 	where := to.location(r, m.path, n)
 	if where[0] == '/' && m.site.Secure && !m.secure && c.arrival.App == "" {
-		where = c.secureHost(r) + where
+		where = c.s.secureHost(r) + where
 	}
 	return &reply{status: to.Code, location: where}
 }

@@ -158,7 +158,7 @@ func (c *Conn) Dispatch() (more bool) {
 	c.blocked = slices.Delete(c.blocked, 0, n)
 	c.flush()
 	c.out.scheduled = false
-	return slices.ContainsFunc(c.ready, func(s *Stream) bool { return !s.deferred() })
+	return slices.ContainsFunc(c.ready, func(s *Stream) bool { return !s.conn.budget.defers(s) })
 }
 
 func (c *Conn) schedule() {

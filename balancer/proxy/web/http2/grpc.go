@@ -87,7 +87,7 @@ func (s *Stream) failCall(code, message string) {
 	}
 	s.out.trailers = []hpack.HeaderField{{Name: "grpc-status", Value: code}, {Name: "grpc-message", Value: percentEncode(message)}}
 	if s.out.phase == phaseHead {
-		s.conn.encode(":status", "200", "content-type", "application/grpc")
+		s.conn.out.encode(":status", "200", "content-type", "application/grpc")
 	}
 	s.sendBody(nil, true)
 	s.abandon()
@@ -95,8 +95,8 @@ func (s *Stream) failCall(code, message string) {
 
 // fitMetadata leaves out the largest fields until a call's last ones are within the client's limit. The client would
 // otherwise replace the status with an error of its own, or end its connection.
-func (c *Conn) fitMetadata(fields []hpack.HeaderField, reserved int) []hpack.HeaderField {
-	limit := c.out.limits.headerList
+func (l PeerLimits) fitMetadata(fields []hpack.HeaderField, reserved int) []hpack.HeaderField {
+	limit := l.headerList
 	if limit == 0 || reserved+listSize(fields) <= limit {
 		return fields
 	}

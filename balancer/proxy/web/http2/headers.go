@@ -32,9 +32,9 @@ type decodedHead struct {
 	longPath  bool // the head became too large with its path
 }
 
-// decode decodes a block into c.loop.head. Refused blocks are decoded too, because they change the HPACK table.
-func (c *Conn) decode(block []byte) error {
-	h, d := &c.loop.head, c.in.decoder
+// decode decodes a block into h, the head that addField fills. Refused blocks are decoded too, because they change the HPACK table.
+func (in *receiver) decode(h *decodedHead, block []byte) error {
+	d := in.decoder
 	*h = decodedHead{lines: h.lines[:0], cookies: h.cookies[:0], length: -1}
 	d.SetEmitEnabled(true)
 	// RFC 7541, 4.2 allows two table size updates. The library takes one for each block, so the first is a block of its own.
@@ -173,7 +173,7 @@ func sameHost(a, b, scheme string) bool {
 }
 
 func (c *Conn) onHeaderBlock(f frame) {
-	if err := c.decode(f.payload); err != nil {
+	if err := c.in.decode(&c.loop.head, f.payload); err != nil {
 		c.fail(codeCompression, "invalid header compression")
 		return
 	}
@@ -249,7 +249,7 @@ func (s *Stream) receiveRequest(h *decodedHead, last bool) {
 	switch {
 	case strings.EqualFold(p.protocol, "websocket"):
 		s.kind, p.method, h.length = kindHandshake, "GET", -1
-		h.lines = s.appendHandshake(h.lines)
+		h.lines, s.accept = appendHandshake(h.lines)
 	case p.method == "HEAD":
 		s.kind = kindHead
 	case h.grpc:

@@ -140,7 +140,7 @@ func (c *Conn) Tick(idle time.Duration) {
 			stalled++
 		}
 	}
-	c.checkProgress(now, stalled)
+	b.checkProgress(c, now, stalled)
 	switch {
 	case c.isServer() && (!c.in.greeted || c.in.headers.stream != 0) && now-c.in.since >= headTimeout:
 		c.fail(codeProtocol, "the preface or a header block did not arrive in time")
@@ -155,8 +155,7 @@ func (c *Conn) Tick(idle time.Duration) {
 }
 
 // checkProgress ends the connection of a client that takes nothing.
-func (c *Conn) checkProgress(now time.Duration, stalled int) {
-	b := &c.budget
+func (b *budget) checkProgress(c *Conn, now time.Duration, stalled int) {
 	if !c.isServer() || stalled == 0 && (b.hasCalls || !c.wire.Full() && (c.state != connDraining || len(c.streams) > 0)) {
 		b.moved = now
 		return
@@ -183,7 +182,7 @@ func (s *Stream) checkTime(now time.Duration) (stalled bool) {
 	case s.state == streamMeasuring:
 		s.measureBody()
 	case s.out.phase == phaseEnded && s.kind == kindTunnel && waited < stallGrace: // a reset would make its close unclean
-	case s.out.phase == phaseEnded && s.uploadIsOver(now): // the rest of the request is not needed
+	case s.out.phase == phaseEnded && s.in.uploadIsOver(s, now): // the rest of the request is not needed
 		s.reset(codeNoError)
 	case s.out.phase < phaseEnding && s.expired():
 		s.Close(true)

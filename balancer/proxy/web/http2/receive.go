@@ -144,7 +144,7 @@ func (c *Conn) onData(f frame) {
 	default:
 		s.in.window -= len(f.payload)
 		s.receive(data, last)
-		s.noteStall()
+		s.conn.worker.noteStall(s)
 	}
 }
 
@@ -189,7 +189,7 @@ func (c *Conn) onReset(f frame) {
 		return
 	}
 	code := binary.BigEndian.Uint32(f.payload)
-	if s.refused = code == codeRefused; !s.refused && !c.isServer() && !s.exceedsLimit() {
+	if s.refused = code == codeRefused; !s.refused && !c.isServer() && !s.conn.out.limits.exceededBy(s.out.headSize) {
 		s.endCall(resetStatus(code), "the worker has reset the call with the HTTP/2 error "+strconv.Itoa(int(code)))
 	}
 	s.terminate()

@@ -59,7 +59,7 @@ func (s *Stream) Write(b []byte) error {
 		}
 		if c.loop.scratch = data; last {
 			if s.out.trailers = c.loop.parsed.appendFields(nil, s.out.chunks.Trailers(nil)); s.kind == kindGRPC {
-				s.out.trailers = c.fitMetadata(s.out.trailers, 0)
+				s.out.trailers = c.out.limits.fitMetadata(s.out.trailers, 0)
 			}
 		}
 		s.sendBody(data, last)
@@ -76,17 +76,16 @@ func (s *Stream) Write(b []byte) error {
 }
 
 // parseHead returns the first line of a head, and the fields that HTTP/2 allows. It notes the framing of the body.
-func (s *Stream) parseHead(head []byte) (first []byte, fields []hpack.HeaderField) {
-	l := s.conn.loop
+func (out *outbound) parseHead(l *Shared, head []byte) (first []byte, fields []hpack.HeaderField) {
 	first, lines, _ := bytes.Cut(head, []byte("\n"))
 	l.fields = l.parsed.appendFields(l.fields[:0], lines)
-	s.out.left, s.out.chunks = 0, nil
+	out.left, out.chunks = 0, nil
 	return first, slices.DeleteFunc(l.fields, func(f hpack.HeaderField) bool {
 		switch f.Name {
 		case "content-length":
-			s.out.left, _ = strconv.ParseInt(f.Value, 10, 64) // package http1 has checked it
+			out.left, _ = strconv.ParseInt(f.Value, 10, 64) // package http1 has checked it
 		case "transfer-encoding":
-			s.out.left, s.out.chunks = -1, &http1.Chunks{Internal: true}
+			out.left, out.chunks = -1, &http1.Chunks{Internal: true}
 		}
 		return connectionSpecific(f.Name)
 	})
@@ -106,7 +105,7 @@ func withoutField(fields []hpack.HeaderField, name string) []hpack.HeaderField {
 }
 
 func (s *Stream) sendRequestHead(head []byte) {
-	first, fields := s.parseHead(head)
+	first, fields := s.out.parseHead(s.conn.loop, head)
 	method, rest, _ := strings.Cut(string(first), " ")
 	path, _, _ := strings.Cut(rest, " ")
 	if method == "HEAD" {
@@ -120,18 +119,18 @@ func (s *Stream) sendRequestHead(head []byte) {
 	for _, text := range pseudo {
 		s.out.headSize += len(text) + fieldOverhead/2
 	}
-	if s.exceedsLimit() {
+	if s.conn.out.limits.exceededBy(s.out.headSize) {
 		s.terminate() // the worker has not heard of the stream
 		return
 	}
 	s.out.phase, s.out.endless = phaseBody, true
-	s.conn.worker.alone = s.conn.isRisky(s.out.headSize)
-	s.conn.encode(pseudo[:]...)
+	s.conn.worker.alone = s.conn.out.limits.isRisky(s.out.headSize)
+	s.conn.out.encode(pseudo[:]...)
 	s.sendHeaders(fields, s.out.left == 0)
 }
 
 func (s *Stream) sendAnswerHead(head, body []byte) {
-	first, fields := s.parseHead(head)
+	first, fields := s.out.parseHead(s.conn.loop, head)
 	status := string(first[len("HTTP/1.1 "):len("HTTP/1.1 200")])
 	switch {
 	case s.kind == kindHandshake && (status == "101" || status[0] == '2'):
@@ -148,28 +147,28 @@ func (s *Stream) sendAnswerHead(head, body []byte) {
 		return
 	case s.kind == kindGRPC: // a length would forbid the trailers of failCall, and clients show it as metadata
 		s.out.phase, s.out.endless, fields = phaseBody, true, withoutField(fields, "content-length")
-		fields = s.conn.fitMetadata(fields, len(":status200")+fieldOverhead)
+		fields = s.conn.out.limits.fitMetadata(fields, len(":status200")+fieldOverhead)
 		s.conn.budget.hasCalls = true
 	case s.kind == kindHead || status == "204" || status == "304":
 		s.out.phase, s.out.left = phaseBody, 0
 	default:
 		s.out.phase = phaseBody
 	}
-	s.conn.encode(":status", status)
+	s.conn.out.encode(":status", status)
 	s.sendHeaders(fields, s.out.phase == phaseBody && s.out.left == 0)
 }
 
 // encode begins a header block with pairs of names and values.
-func (c *Conn) encode(pairs ...string) {
+func (out *sender) encode(pairs ...string) {
 	for ; len(pairs) > 0; pairs = pairs[2:] {
-		c.out.encoder.write(hpack.HeaderField{Name: pairs[0], Value: pairs[1]})
+		out.encoder.write(hpack.HeaderField{Name: pairs[0], Value: pairs[1]})
 	}
 }
 
 // sendStatus sends an answer without a body.
 func (s *Stream) sendStatus(status string) {
-	if s.conn.encode(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
-		s.conn.encode("date", time.Now().UTC().Format(http1.DateLayout))
+	if s.conn.out.encode(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
+		s.conn.out.encode("date", time.Now().UTC().Format(http1.DateLayout))
 	}
 	s.sendHeaders(nil, true)
 }
@@ -191,7 +190,8 @@ func (s *Stream) sendHeaders(fields []hpack.HeaderField, last bool) {
 		c.send(f)
 	}
 	if last {
-		s.ended()
+		s.out.phase = phaseEnded
+		s.removeIfEnded()
 	}
 }
 
@@ -225,7 +225,8 @@ func (s *Stream) sendData(b []byte) (sent int) {
 		s.out.moved = c.loop.Now()
 		c.budget.sent(n, s.out.moved)
 		if c.send(f); f.flags == flagEndStream {
-			s.ended()
+			s.out.phase = phaseEnded
+			s.removeIfEnded()
 			return sent
 		}
 	}
@@ -233,11 +234,6 @@ func (s *Stream) sendData(b []byte) (sent int) {
 		s.sendHeaders(s.out.trailers, true)
 	}
 	return sent
-}
-
-func (s *Stream) ended() {
-	s.out.phase = phaseEnded
-	s.removeIfEnded()
 }
 
 // SendWindow is how many bytes of the body the peer takes now.

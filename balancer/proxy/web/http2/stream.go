@@ -104,7 +104,7 @@ func (s *Stream) receive(data []byte, last bool) {
 	case len(data) == 0:
 	case s.state == streamDetached:
 		s.in.discarded = s.conn.loop.Now()
-		s.discardBody()
+		s.in.discardBody(s)
 	case s.in.size >= firstGrowth:
 		s.conn.loop.largeBuffer(&s.in.body).Write(data)
 	default:
@@ -129,14 +129,14 @@ func (s *Stream) notify() {
 	}
 }
 
-// deferred reports whether a new request has to wait. A client that does not read must not cause more answers.
-func (s *Stream) deferred() bool {
-	return s.state == streamNew && (s.conn.wire.Full() || s.out.window < smallWindow && s.conn.budget.starved >= maxStarved)
+// defers reports whether a new request has to wait. A client that does not read must not cause more answers.
+func (b *budget) defers(s *Stream) bool {
+	return s.state == streamNew && (s.conn.wire.Full() || s.out.window < smallWindow && b.starved >= maxStarved)
 }
 
 func (s *Stream) dispatch() {
 	s.inReady = false
-	if s.deferred() {
+	if s.conn.budget.defers(s) {
 		s.notify()
 		return
 	}
@@ -182,7 +182,7 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 		b = loop.take(b, &in.text, len(buf)-len(b))
 	}
 	in.updateWindow(s.conn, s.id)
-	s.noteStall()
+	s.conn.worker.noteStall(s)
 	switch {
 	case len(b) > 0:
 		return b, nil
@@ -236,7 +236,7 @@ func (s *Stream) detach(why relay.Cause) {
 	s.conn.loop.release(&s.in.text)
 	s.conn.loop.release(&s.in.body)
 	s.in.resize(s.conn, defaultWindow)
-	s.discardBody()
+	s.in.discardBody(s)
 	if h != nil {
 		h.Gone(why)
 	}
@@ -271,7 +271,7 @@ func (s *Stream) reset(code uint32) {
 
 // terminate ends a stream that was reset. A worker's complete answer stays readable (RFC 9113, 8.1).
 func (s *Stream) terminate() {
-	if s.in.phase == phaseHead && s.exceedsLimit() {
+	if s.in.phase == phaseHead && s.conn.out.limits.exceededBy(s.out.headSize) {
 		s.refuseHead()
 	}
 	if s.conn.isServer() || s.in.phase != phaseEnded {
@@ -291,7 +291,7 @@ func (s *Stream) remove() {
 	c := s.conn
 	delete(c.streams, s.id)
 	c.budget.setStarved(s, false)
-	s.noteStall()
+	s.conn.worker.noteStall(s)
 	if s.out.held != nil {
 		c.hold(-s.out.held.Len())
 		c.loop.release(&s.out.held)

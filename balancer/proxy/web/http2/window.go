@@ -17,8 +17,7 @@ func (in *inbound) updateWindow(c *Conn, id uint32) {
 
 // discardBody lets a client finish an upload whose answer is complete. Java and httpx read the answer only then. The window is
 // large because the bytes are not kept.
-func (s *Stream) discardBody() {
-	in := &s.in
+func (in *inbound) discardBody(s *Stream) {
 	if in.window >= defaultWindow/2 || in.phase != phaseBody || !s.conn.isServer() || s.conn.streams[s.id] == nil || !s.finishesUpload() {
 		return
 	}
@@ -30,14 +29,14 @@ func (s *Stream) discardBody() {
 func (s *Stream) finishesUpload() bool { return s.kind == kindPlain && s.conn.state == connOpen }
 
 // uploadIsOver reports whether a client has had its time to finish an upload since the answer has ended, as in HTTP/1.1.
-func (s *Stream) uploadIsOver(now time.Duration) bool {
+func (in *inbound) uploadIsOver(s *Stream, now time.Duration) bool {
 	switch waited := now - s.out.moved; {
 	case !s.finishesUpload():
 		return waited >= resetDelay
-	case s.in.discarded == 0:
+	case in.discarded == 0:
 		return waited >= uploadGrace
 	default:
-		return waited >= uploadTimeout || now-max(s.in.discarded, s.out.moved) >= uploadPause
+		return waited >= uploadTimeout || now-max(in.discarded, s.out.moved) >= uploadPause
 	}
 }
 

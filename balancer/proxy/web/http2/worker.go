@@ -37,11 +37,11 @@ func (c *Conn) Fits(head []byte) bool {
 	}
 	const pseudoFields = 3 // beyond the one that the first line is counted as
 	size := len(head) + fieldOverhead*(bytes.Count(head, []byte{'\n'})+pseudoFields)
-	return !c.worker.alone && !c.isRisky(size) && c.worker.stalled == 0 && c.budget.held == 0
+	return !c.worker.alone && !c.out.limits.isRisky(size) && c.worker.stalled == 0 && c.budget.held == 0
 }
 
 // isRisky reports whether the worker may end the whole connection for a header list of this size.
-func (c *Conn) isRisky(size int) bool { return c.out.limits.headerList == 0 && size > safeHeaderList }
+func (l PeerLimits) isRisky(size int) bool { return l.headerList == 0 && size > safeHeaderList }
 
 // Idle reports whether a connection has no streams, and can open some.
 func (c *Conn) Idle() bool { return c.state == connOpen && len(c.streams) == 0 }
@@ -50,19 +50,19 @@ func (c *Conn) Idle() bool { return c.state == connOpen && len(c.streams) == 0 }
 func (c *Conn) HasCancelled() bool { return c.worker.cancelled }
 
 // noteStall counts the answers of a worker that wait for a slow reader.
-func (s *Stream) noteStall() {
+func (w *workerState) noteStall(s *Stream) {
 	stalled := !s.conn.isServer() && s.in.window < maxFrameSize && s.conn.streams[s.id] != nil
 	switch {
 	case stalled && !s.in.stalled:
-		s.conn.worker.stalled++
+		w.stalled++
 	case !stalled && s.in.stalled:
-		s.conn.worker.stalled--
+		w.stalled--
 	}
 	s.in.stalled = stalled
 }
 
-func (s *Stream) exceedsLimit() bool {
-	return s.out.headSize > cmp.Or(s.conn.out.limits.headerList, maxInt31)
+func (l PeerLimits) exceededBy(headSize int) bool {
+	return headSize > cmp.Or(l.headerList, maxInt31)
 }
 
 // refuseHead answers in the place of a worker that has said that it does not take so large a head.
