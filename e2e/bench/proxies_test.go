@@ -33,7 +33,7 @@ func TestProxyTables(t *testing.T) {
 		all = append(all, r)
 	}
 	text := proxyTables(all)
-	if n, want := strings.Count(text, "\n| "), len(all)+2*11; n != want { // two lines of a head for each of eleven tables
+	if n, want := strings.Count(text, "\n| "), len(all)+2*12; n != want { // two lines of a head for each of twelve tables
 		t.Errorf("%d rows, want %d:\n%s", n, want, text)
 	}
 	for _, want := range []string{"apt-get install caddy", "| meshnode, round robin | ", "| haproxy tls | 1.50 |"} {
