@@ -67,7 +67,7 @@ func turnOfHTTP1(ctx context.Context, url string, nodes []int) (float64, error) 
 }
 
 func turnOfHTTP2(ctx context.Context, url string, nodes []int) (float64, error) {
-	const requests = 16000
+	const requests = 40000 // the kernel counts CPU time in steps of 10 ms
 	before := contender.CPU(nodes)
 	out, err := exec.CommandContext(ctx, "h2load", "-c16", "-m8", fmt.Sprint("-n", requests), url).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), fmt.Sprintf(" %d succeeded", requests)) {
