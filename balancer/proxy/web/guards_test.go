@@ -220,12 +220,26 @@ func testGuardsOfPagesHoldWithoutTheirEnding(t *testing.T, at arrangement) {
 		}
 		s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files},
 			Parts: []Part{{Path: "/a/there.html", Site: denied()}, {Path: "=/b/there/index.html", Site: denied()}},
-			Named: []Part{{Path: "*-there.html", Site: denied()}}})
+			Named: []Part{{Path: "*-there.html", Site: denied()}, {Path: ".ht*", Site: denied()}}})
 		s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
-		for page, want := range map[string]string{"/there": "file", "/a/there": "403", "/b/there": "403", "/c/not-there": hidden} {
+		for page, want := range map[string]string{"/there": "file", "/a/there": "403", "/b/there": "403", "/c/not-there": hidden,
+			"/a/there/x/..": "403", "/a/there/there.x/%2e%2e": "403", "/c/not-there/x.y/../../not-there": hidden, "/": "worker"} {
 			if _, body := answer(t, s.ask("GET "+page+" HTTP/1.1\r\n"+shopEnd)); !strings.HasPrefix(body, want) {
 				t.Errorf("%s, static %v: %q, want %q", page, static, body, want)
 			}
+		}
+	}
+}
+
+// With strip_path on /app*, the worker gets /admin for /appadmin as for /app/admin.
+func testGuardsHoldForStrippedPaths(t *testing.T, at arrangement) {
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Parts: []Part{
+		{Path: "/app*", Site: &Site{App: "shop", Rules: &Rules{Strip: "/app"}}},
+		{Path: "/app/admin", Site: &Site{App: "shop", Rules: &Rules{Strip: "/app", Access: NewAccess(nil, nets("all"))}}}}})
+	s.worker("w", hello)
+	for path, want := range map[string]int{"/app/admin": 403, "/appadmin": 403, "/%61ppADMIN;x": 403, "/apple": 200} {
+		if res, _ := answer(t, s.ask("GET "+path+" HTTP/1.1\r\n"+shopEnd)); res.StatusCode != want {
+			t.Errorf("%s: %s, want %d", path, res.Status, want)
 		}
 	}
 }

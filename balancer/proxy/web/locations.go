@@ -3,6 +3,7 @@ package web
 import (
 	"reflect"
 	"slices"
+	"strings"
 
 	"meshnode/balancer/proxy/web/http1"
 )
@@ -69,15 +70,33 @@ func (s *shard) locate(site *Site, r *http1.Request, path []byte) *Site {
 		return location
 	}
 	p := &s.scratch.spelling
-	p.read(r.Path, site.inner.servesFiles && readsFile(r))
+	servesFiles := site.inner.servesFiles && readsFile(r)
+	p.read(r.Path, servesFiles)
+	location = location.restrictWithin(site, p)
+	if rules := location.Rules; rules != nil && rules.Strip != "" {
+		// The worker gets the same path for /appadmin as for /app/admin if /app* is stripped.
+		// The stripped prefix itself gets its index without a redirect, even if its name has an ending.
+		n := len(strings.TrimSuffix(rules.Strip, "/"))
+		if n < len(path) && path[n] != '/' || n == len(path) && servesFiles && len(p.pages[1]) == 0 {
+			stripped := http1.Request{Target: r.Path, Path: r.Path}
+			strip(&stripped, path, rules.Strip)
+			p.read(slices.Concat(path[:n], stripped.Path), servesFiles)
+			location = location.restrictWithin(site, p)
+		}
+	}
+	return location
+}
+
+// restrictWithin adds the guards and limits of each location of a site that a path may lie in.
+func (s *Site) restrictWithin(site *Site, p *spelling) *Site {
 	for _, part := range site.inner.parts {
-		if p.mayMatch(part.loose) {
-			if location = location.restrictBy(part.site, p); p.mustMatch(part.pathPrefix) {
-				return location
+		if p.mayMatch(part) {
+			if s = s.restrictBy(part.site, p); p.mustMatch(part.pathPrefix) {
+				return s
 			}
 		}
 	}
-	return location.restrictBy(site, p)
+	return s.restrictBy(site, p)
 }
 
 // restrictBy adds the guards and limits that a part of the site, or a name within it, has for a path.

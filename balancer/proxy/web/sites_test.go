@@ -37,6 +37,7 @@ var siteTests = map[string]func(*testing.T, arrangement){
 	"GRPCStreams":                         testGRPCStreams,
 	"GRPCWorkerWithFewStreams":            testGRPCWorkerWithFewStreams,
 	"GuardIsSlowOnce":                     testGuardIsSlowOnce,
+	"GuardsHoldForStrippedPaths":          testGuardsHoldForStrippedPaths,
 	"GuardsOfPagesHoldWithoutTheirEnding": testGuardsOfPagesHoldWithoutTheirEnding,
 	"LargeBodies":                         testLargeBodies,
 	"LargeMetadataAffectsOnlyItsCall":     testLargeMetadataAffectsOnlyItsCall,

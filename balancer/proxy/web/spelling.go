@@ -26,11 +26,20 @@ func (p *spelling) read(path []byte, servesFiles bool) {
 	p.decoded = http1.Unescape(p.decoded[:0], path, nil)
 	p.decoded = http1.Unescape(p.decoded[:0], p.decoded, nil)
 	p.readSegments()
-	p.pages[0], p.pages[1] = p.pages[0][:0], p.pages[1][:0]
-	name := p.loose[bytes.LastIndexByte(p.loose, '/')+1:]
-	if servesFiles && (bytes.IndexByte(name, '.') < 0 || bytes.HasSuffix(p.decoded, []byte{'/'})) {
-		p.pages[0] = append(append(p.pages[0], p.loose...), ".html"...)
-		p.pages[1] = append(append(p.pages[1], p.loose...), "/index.html"...)
+	if p.pages[0], p.pages[1] = p.pages[0][:0], p.pages[1][:0]; servesFiles {
+		p.readPages(http1.Plain(path, nil))
+	}
+}
+
+// readPages follows our file server, which reads the plain form of a path.
+func (p *spelling) readPages(plain []byte) {
+	base, isFolder := bytes.CutSuffix(plain, []byte{'/'})
+	hasEnding := bytes.IndexByte(base[bytes.LastIndexByte(base, '/')+1:], '.') >= 0
+	if len(base) > 0 && !hasEnding {
+		p.pages[0] = append(append(p.pages[0], base...), ".html"...)
+	}
+	if isFolder || !hasEnding { // else a folder answers with a redirect
+		p.pages[1] = append(append(p.pages[1], base...), "/index.html"...)
 	}
 }
 
@@ -91,13 +100,10 @@ func (b pathPrefix) loosen() pathPrefix {
 	return pathPrefix{string(p.loose), b.mark}
 }
 
-// mayMatch reports whether some reading of the path has a loose prefix.
-func (p *spelling) mayMatch(prefix pathPrefix) bool {
-	matches := prefix.holds
-	if p.skips {
-		matches = prefix.occursIn
-	}
-	return matches(p.loose) || len(p.pages[0]) > 0 && (matches(p.pages[0]) || matches(p.pages[1]))
+// mayMatch reports whether some reading of the path lies in a location.
+func (p *spelling) mayMatch(location prefixRoute) bool {
+	return location.loose.holds(p.loose) || p.skips && location.loose.occursIn(p.loose) ||
+		location.holds(p.pages[0]) || location.holds(p.pages[1])
 }
 
 // occursIn reports whether a path has the segments of the prefix in their order, with or without others between them.
@@ -132,7 +138,7 @@ func (p *spelling) mustName(g globs) bool {
 	return !p.skips && g.hold(p.loose) && g.hold(p.decoded) && g.hold(p.literal)
 }
 
-// namesPage reports whether a page that the path stands for has one of the names, although the path has none.
+// namesPage reports whether a page that the path stands for has one of the names only by its ending or its index.
 func (p *spelling) namesPage(g globs) bool {
-	return (g.hold(p.pages[0]) || g.hold(p.pages[1])) && !g.hold(p.loose)
+	return (g.hold(p.pages[0]) || g.hold(p.pages[1])) && !p.mayName(g)
 }

@@ -58,7 +58,7 @@ type budget struct {
 	updatesOwed int64 // bytes of window updates that our DATA frames justify
 	grown, held int   // its share of the loop's figures
 	unsent      int   // bytes in the kernel at the last tick
-	hasCalls    bool  // it has carried gRPC, whose clients may stop reading for any time
+	hasCalls    bool  // a gRPC answer is open or on its way, and its client may stop reading for any time
 
 	ticked time.Duration
 	used   time.Duration // when its last stream ended
@@ -134,12 +134,13 @@ func (c *Conn) Tick(idle time.Duration) {
 	}
 	b.cancels = max(b.cancels-int((now-b.ticked)*cancelsPerSecond/time.Second), 0)
 	b.ticked = now
-	stalled := 0
+	stalled, calls := 0, false
 	for _, s := range c.streams {
-		if c.isServer() && s.checkTime(now) {
+		if calls = calls || s.kind == kindGRPC; c.isServer() && s.checkTime(now) {
 			stalled++
 		}
 	}
+	b.hasCalls = b.hasCalls && (calls || c.wire.Full() || c.wire.Unsent() > 0)
 	b.checkProgress(c, now, stalled)
 	switch {
 	case c.isServer() && (!c.in.greeted || c.in.headers.stream != 0) && now-c.in.since >= headTimeout:

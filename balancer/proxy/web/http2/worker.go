@@ -20,8 +20,8 @@ type workerState struct {
 	cancelled bool // we have reset a stream
 }
 
-// safeHeaderList is what every gRPC server takes. The smallest default limit is twice as much.
-const safeHeaderList = 4 << 10
+// safeHeaderList is the smallest default limit of gRPC servers.
+const safeHeaderList = 8 << 10
 
 // fieldOverhead is what each field adds to the size of a header list (RFC 9113, 6.5.2).
 const fieldOverhead = 32

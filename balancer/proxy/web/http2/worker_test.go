@@ -56,6 +56,14 @@ func TestCallMayPauseBeforeItsEnd(t *testing.T) {
 	p.raw(frameWindowUpdate, 0, 1, number(3)).expect("DATA llo; grpc-status=0 END")
 }
 
+func TestOnlyCallsMayPause(t *testing.T) {
+	p := newClient(t).whole(1, call).write(callAnswer+"0\r\ngrpc-status: 0\r\n\r\n").wait(time.Second).whole(3, get).write(chunked)
+	p.full = true
+	if p.wait(stallTimeout).conn.Err() == nil {
+		t.Error("a download that is not read stays open, because its connection once had a call")
+	}
+}
+
 func TestPausedClientCannotGatherPings(t *testing.T) {
 	p := newClient(t).whole(1, call).write(callAnswer)
 	p.full = true
