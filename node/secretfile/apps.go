@@ -1,7 +1,6 @@
 package secretfile
 
 import (
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -136,13 +135,30 @@ func (w *walker) isAppList(tree any) bool {
 func program(o object) (text string, ok bool) {
 	for key, value := range o {
 		if _, isObject := value.(object); !isObject && appfile.IsProgramKey(appfile.NormalizeKey(key)) {
-			if l, isLiteral := value.(literal); isLiteral {
+			l, isLiteral := value.(literal)
+			if isLiteral && namesProgram(o, appfile.NormalizeKey(key), l.text) {
 				return l.text, true
 			}
-			ok = true
+			ok = ok || !isLiteral
 		}
 	}
 	return "", ok
+}
+
+// namesProgram tells an app's root and connect from those in a site's own data: the base path of its URLs, or a translated word.
+func namesProgram(o object, key, text string) bool {
+	switch key {
+	case "connect":
+		return strings.ContainsAny(text, "0123456789")
+	case "root":
+		for other := range o {
+			if slices.Contains([]string{"hosts", "locations", "spa", basicAuthKey, secretEnvKey}, appfile.NormalizeKey(other)) {
+				return true
+			}
+		}
+		return !strings.HasPrefix(text, "/")
+	}
+	return true
 }
 
 func hasProgram(o object) bool { _, ok := program(o); return ok }
@@ -168,7 +184,7 @@ func (w *walker) isApp(o object) bool {
 			key == "env" && isObject && text != "" && o["script"] != nil:
 			return true
 		case key == "env" || strings.HasPrefix(key, "env_"):
-			typical = typical || text != ""
+			typical = typical || text != "" && !isLiteral
 		default:
 			typical = typical || slices.Contains([]string{basicAuthKey, "instances", "interpreter", "hosts", "locations", "spa"}, key)
 		}
@@ -177,7 +193,7 @@ func (w *walker) isApp(o object) bool {
 	if typical {
 		return 2*known > len(o)
 	}
-	return known == len(o) && text != "" && (len(o) > 2 || path.Ext(text) != "" || strings.Contains(text, "/"))
+	return known == len(o) && text != "" && len(o) > 2 // a name and a script alone reveal nothing
 }
 
 func (w *walker) countKnownKeys(o object) (count int) {

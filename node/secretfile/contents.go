@@ -3,6 +3,7 @@ package secretfile
 import (
 	"bytes"
 	"errors"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -92,7 +93,7 @@ func inspect(name string, text []byte, read ReadFunc) findings {
 		if found := inspectData(withSource(tree, name)); found.isApp || len(found.secrets) > 0 || errors.Is(err, appfile.ErrTooLarge) {
 			return found
 		}
-		if err != nil && data(ext) {
+		if err != nil && (data(ext) || data(ending(strings.TrimSuffix(name, path.Ext(name))))) { // also a.yaml.sample
 			return inspectBroken(name, text)
 		}
 	}

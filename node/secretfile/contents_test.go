@@ -53,7 +53,7 @@ func dataWithSecrets() []sample {
 		{"a.yaml", "x-common: &c\n  'secret_env': { A: b }\napps:\n- <<: *c\n  script: a.js\n"},
 		{"a.yaml", "- &k secret_env: {}\n  script: a.js\n- script: b.js\n  *k : { A: b }\n"},
 		{"a.yaml", "\xef\xbb\xbf" + site}, {"a.yaml", utf16(site)}, {"a.yaml", site + "---\n" + site}, {"a.yaml", site + "\tbroken"},
-		{"SITE.YAML", site}, {"site.yml.bak", site}, {"site", site}, {"site.txt", site}, {"site.yaml.2024", site}, {"site.html", site},
+		{"a.yaml.sample", site + "\tbroken"}, {"SITE.YAML", site}, {"site.yml.bak", site}, {"site", site}, {"site.txt", site}, {"site.yaml.2024", site}, {"site.html", site},
 		{"site.conf", `{"root":".","basic_auth":{"ann":"pw"}}`},
 		{"users", "# staff\nbob:$apr1$x$y\r\nann:{PLAIN}pw:comment\n"}, {".htpasswd", "ann:pw\n"},
 	}
@@ -89,11 +89,11 @@ func TestPrivateFilesWithoutPlainSecrets(t *testing.T) {
 	checkFiles(t, private, []sample{
 		{"a.json", `{"apps":[{"name":"a","script":"a.js","env":{"A":"b"}}]}`},
 		{"a.json", `{"name":"a","script":"a.js","instances":2}`},
-		{"a.json", `[{"name":"a","script":"a.js"}]`},
+		{"a.json", `[{"name":"a","script":"a.js","args":"-v"}]`},
 		{"a.json", `{"name":"www","root":"dist","hosts":["a.test"]}`},
 		{"a.json", `{"apps":[{"name":"db","connect":"db.test:5432"}]}`},
 		{"a.yaml", "apps:\n- name: www\n  root: dist\n"},
-		{"a.yaml", "- name: www\n  root: .\n"},
+		{"a.yaml", "- name: www\n  root: /srv/www\n  hosts: a.test\n"},
 		{"a.yaml", "apps:\n- script: a.js\n  # secret_env: see the wiki\n  secret_env: { A: (secret), B: '' }\n"},
 		{"a.yaml", "apps:\n- root: .\n  basic_auth: { ann: $2y$05$x, bob: $$apr1$$x }\n  locations: { /a: { basic_auth: ./users } }\n"},
 		{"a.config.js", "module.exports = { apps: [{ script: 'a.js', secret_env: { A: process.env.A, B: process.env['B'] || '' } }] }"},
@@ -118,6 +118,11 @@ func TestOrdinaryFiles(t *testing.T) {
 		{"languages.json", `[{"name":"Greek","script":"Grek"},{"name":"Thai","script":"Thai","code":"th"}]`},
 		{"commands.json", `[{"name":"list","command":"ls ./","description":"lists files"}]`},
 		{"en.json", `{"connect":"Connect","hosts":"Hosts","save":"Save","back":"Back","apps":{"command":"Command","title":"Apps"}}`},
+		{"config.json", `{"root":"/app/","env":"production","version":"1.2"}`},
+		{"config.js", "export default { root: '/app/', env: 'production', api: '/api' }"},
+		{"federation.json", `{"apps":[{"name":"cart","root":"/cart"}]}`},
+		{"en.json", `{"connect":"Connect","name":"Name","port":"Port"}`},
+		{"plugin.json", `{"name":"widget","script":"widget.js"}`},
 		{"eslint.json", `{"root":true,"env":{"node":true}}`},
 		{"config.json", `{"port":3000,"basicAuth":{"user":"ann"}}`},
 		{"schema.json", `{"properties":{"script":{"type":"string"},"secret_env":{"type":"object"}}}`},
@@ -147,7 +152,7 @@ func TestImportedSecrets(t *testing.T) {
 	read := readFrom(map[string]string{
 		"/p/keys.json": `{"A":"b"}`, "/p/package.json": `{"name":"a"}`, "/p/keys.mjs": "export const pw = 'b'",
 		"/p/pw":            "b\n",
-		"/p/conf/index.js": "module.exports = { port: 3000, named: process.env.A, pw: require('../keys').A, self: require('./index') }",
+		"/p/conf/index.js": "module.exports = { port: 3000, named: process.env.A || 'dev', pw: require('../keys').A, self: require('./index') }",
 	})
 	const app = "; module.exports = { apps: [{ name: require('./package.json').name, script: 'a.js', secret_env: s }] }"
 	for text, want := range map[string]string{

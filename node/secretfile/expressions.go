@@ -16,9 +16,13 @@ func (r *scriptReader) readExpression() any {
 	if r.depth >= maxDepth {
 		return nil
 	}
+	// The app needs a module that it shares with its app file. Node.js tells if the default of a variable there is in use.
+	ignoresDefault := r.importer.depth > 0 && r.at("process")
 	value := r.readSum()
 	for {
 		switch {
+		case ignoresDefault && r.take("||", "??"):
+			r.readSum()
 		case r.take("||", "??"):
 			value = either(value, r.readSum())
 		case r.take("&&"):

@@ -23,6 +23,7 @@ type importer struct {
 	read    ReadFunc // nil = imports are unknown
 	exports map[string]any
 	texts   int // calls of loadText
+	depth   int // of the imported script that is being read; 0 = none is
 }
 
 // load returns what a file exports, which the script at from names as require does.
@@ -47,7 +48,9 @@ func (i *importer) load(from, name string) any {
 			tree, _ := decode(ending(file), text) // what is broken exports nothing
 			i.exports[base] = withSource(tree, file)
 		} else {
+			i.depth++
 			i.exports[base] = readScript(file, text, i).exports
+			i.depth--
 		}
 		break
 	}
