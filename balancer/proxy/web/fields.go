@@ -17,6 +17,7 @@ const (
 	fieldRefused = "Meshnode-Refused"  // no worker here has room
 	fieldError   = "Meshnode-Error"    // why a peer answers in the worker's place
 	fieldCookie  = "Meshnode-Cookie"   // the client's sticky cookie, or "-"; in the answer, the new one
+	fieldNoFiles = "Meshnode-No-Files" // a worker has to answer, even if there is a file
 	fieldLocal   = "Meshnode-Local"    // the address that the client has connected to
 	fieldFor     = "X-Forwarded-For"   // the same for workers
 	fieldProto   = "X-Forwarded-Proto" // http or https

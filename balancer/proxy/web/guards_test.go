@@ -156,7 +156,7 @@ func testUnusualPathsAreServed(t *testing.T, at arrangement) {
 		return &Site{App: "shop", Rules: &Rules{Guard: plainGuard(map[string]string{user: "secret"})}}
 	}
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Parts: []Part{{Path: "/admin", Site: guard("ann")},
-		{Path: "/admin/café", Site: &Site{App: "shop"}}, {Path: "/admin/bob", Site: guard("bob")}}})
+		{Path: "/admin/café", Site: &Site{App: "shop"}}, {Path: "/admin/bob", Site: guard("bob")}, {Path: "/keys/büro", Site: guard("ann")}}})
 	s.worker("w", hello)
 	for _, c := range []struct {
 		path, login string
@@ -165,6 +165,7 @@ func testUnusualPathsAreServed(t *testing.T, at arrangement) {
 		{"/blog/admin", "", 200}, {"/projects/group%2Fadmin", "", 200}, {"/a/../b", "", 200}, {"/a//admin", "", 200}, {"/a;admin", "", 200},
 		{"/Administrator", "", 200}, {"/admin/caf%c3%a9/x", "", 200}, {"/ADMIN", "", 401}, {"/ADMIN", "ann:secret", 200},
 		{"/admin/../x", "ann:secret", 200}, {"/admin/bob", "bob:secret", 200}, {"/admin/BOB", "", 401}, {"/admin/BOB", "ann:secret", 400},
+		{"/%E2%84%AAeys/B%C3%9CRO", "", 401},
 	} {
 		if res, _ := answer(t, s.ask("GET "+c.path+" HTTP/1.1\r\n"+loginField(c.login)+shopEnd)); res.StatusCode != c.want {
 			t.Errorf("%s as %q: %s, want %d", c.path, c.login, res.Status, c.want)
@@ -240,6 +241,26 @@ func testGuardsHoldForStrippedPaths(t *testing.T, at arrangement) {
 	for path, want := range map[string]int{"/app/admin": 403, "/appadmin": 403, "/%61ppADMIN;x": 403, "/apple": 200} {
 		if res, _ := answer(t, s.ask("GET "+path+" HTTP/1.1\r\n"+shopEnd)); res.StatusCode != want {
 			t.Errorf("%s: %s, want %d", path, res.Status, want)
+		}
+	}
+}
+
+// A location with strip_path leads to the same files as the site does, and an app's own port to the same handlers.
+func testGuardsHoldOnEveryWayToAPath(t *testing.T, at arrangement) {
+	files := newSomeFiles(t)
+	location := func(path, strip string, deny ...string) Part {
+		return Part{Path: path, Site: &Site{App: "shop", Files: files, Rules: &Rules{Strip: strip, Access: NewAccess(nil, nets(deny...))}}}
+	}
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}, Stripped: []string{"/app"},
+		Parts: []Part{location("/app", "/app"), location("/app/api", "/app/api"), location("/app/private", "/app", "all")}})
+	s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
+	for _, c := range []struct{ ownPort, path, want string }{
+		{"", "/app/private/there", "403"}, {"", "/app/api/there", "file"}, {"", "/app/api/private/there", "worker"},
+		{"shop", "/private", "403"}, {"shop", "/app/private", "403"}, {"shop", "/public", "worker"},
+	} {
+		s.as.Store(&Arrival{App: c.ownPort})
+		if _, body := answer(t, s.ask("GET "+c.path+" HTTP/1.1\r\n"+shopEnd)); !strings.HasPrefix(body, c.want) {
+			t.Errorf("%+v: %q", c, body)
 		}
 	}
 }

@@ -28,21 +28,22 @@ func (s *Site) guardSet() guardSet {
 }
 
 func (a guardSet) equal(b guardSet) bool {
-	return a.limit == b.limit && a.maxBody == b.maxBody && a.admitsSame(b)
+	return a.limit == b.limit && a.maxBody == b.maxBody && a.access == b.access && (a.guard == b.guard || b.guard != nil && a.guard.Is(b.guard.users))
 }
 
-func (a guardSet) admitsSame(b guardSet) bool {
-	return reflect.DeepEqual(a.access, b.access) && (a.guard == b.guard || b.guard != nil && a.guard.Is(b.guard.users))
-}
-
-// classifyLocations gives the same class to the locations of a site that have the same guards and limits.
+// classifyLocations gives the same class to the locations of a site that have the same guards and limits. Equal address rules
+// become one, so that a request compares them by pointer.
 func (s *Site) classifyLocations() {
 	var classes []guardSet
 	classify := func(location *Site) {
 		set := location.guardSet()
+		if i := slices.IndexFunc(classes, func(c guardSet) bool { return reflect.DeepEqual(c.access, set.access) }); i >= 0 && set.access != nil {
+			set.access, location.Rules.Access = classes[i].access, classes[i].access
+		}
 		if location.inner.class = slices.IndexFunc(classes, set.equal); location.inner.class < 0 {
 			location.inner.class, classes = len(classes), append(classes, set)
 		}
+		s.inner.static = s.inner.static || location.Rules != nil && location.Rules.Own
 	}
 	for _, part := range append([]prefixRoute{{site: s}}, s.inner.parts...) {
 		classify(part.site)
@@ -50,59 +51,85 @@ func (s *Site) classifyLocations() {
 			classify(one.site)
 		}
 	}
-	s.inner.mixed, s.inner.guardedNames = len(classes) > 1, nil
-	for _, one := range s.inner.named {
-		if !one.site.isStatic() && !s.guardSet().admitsSame(one.site.guardSet()) {
-			s.inner.guardedNames = append(s.inner.guardedNames, one.globs)
-		}
-	}
-	s.inner.servesFiles = s.Files != nil || slices.ContainsFunc(s.inner.parts, func(p prefixRoute) bool { return p.site.isStatic() }) ||
-		slices.ContainsFunc(s.inner.named, func(g globRoute) bool { return g.site.isStatic() })
+	s.inner.mixed = len(classes) > 1
 }
 
-// isStatic reports whether the site's workers are known to be our file servers.
-func (s *Site) isStatic() bool { return s.Rules != nil && s.Rules.Own }
-
-// locate returns the location of a site that serves a request. path is the request's path in its plain form.
-func (s *shard) locate(site *Site, r *http1.Request, path []byte) *Site {
-	location := site.part(path)
-	if !site.inner.mixed {
-		return location
-	}
-	p := &s.scratch.spelling
-	servesFiles := site.inner.servesFiles && readsFile(r)
-	p.read(r.Path, servesFiles)
-	location = location.restrictWithin(site, p)
-	if rules := location.Rules; rules != nil && rules.Strip != "" {
-		// The worker gets the same path for /appadmin as for /app/admin if /app* is stripped.
-		// The stripped prefix itself gets its index without a redirect, even if its name has an ending.
-		n := len(strings.TrimSuffix(rules.Strip, "/"))
-		if n < len(path) && path[n] != '/' || n == len(path) && servesFiles && len(p.pages[1]) == 0 {
-			stripped := http1.Request{Target: r.Path, Path: r.Path}
-			strip(&stripped, path, rules.Strip)
-			p.read(slices.Concat(path[:n], stripped.Path), servesFiles)
-			location = location.restrictWithin(site, p)
-		}
-	}
-	return location
+// locator finds the guards of one request.
+type locator struct {
+	site        *Site // as a whole
+	path        *spelling
+	servesFiles bool
 }
 
-// restrictWithin adds the guards and limits of each location of a site that a path may lie in.
-func (s *Site) restrictWithin(site *Site, p *spelling) *Site {
-	for _, part := range site.inner.parts {
-		if p.mayMatch(part) {
-			if s = s.restrictBy(part.site, p); p.mustMatch(part.pathPrefix) {
+// locate replaces the site of a request with the location that serves it.
+func locate(c *client, r *http1.Request, m *routing) {
+	site := m.site
+	if m.site = site.part(m.path); !site.inner.mixed {
+		return
+	}
+	l := locator{site, &c.s.scratch.spelling, (site.Files != nil || site.inner.static) && readsFile(r)}
+	m.site = l.restrict(m.site, "", r.Path, false)
+	prefix, seen := "", r.Path // what the worker does not see of the path, and what it sees
+	if rules := m.site.Rules; rules != nil && rules.Strip != "" {
+		stripped := http1.Request{Target: r.Path, Path: r.Path}
+		strip(&stripped, m.path, rules.Strip)
+		prefix, seen = strings.TrimSuffix(rules.Strip, "/"), stripped.Path
+		if n := len(prefix); n < len(m.path) && m.path[n] != '/' { // with /app*, it sees the same for /appadmin as for /app/admin
+			m.site = l.restrict(m.site, prefix, seen, false)
+		}
+	} else if c.arrival.App != "" { // at its own port, it sees for /admin what the site gives it for /app/admin
+		for _, other := range site.inner.stripped {
+			m.site = l.restrict(m.site, other, seen, false)
+		}
+	}
+	if l.servesFiles && (prefix != "" || len(site.inner.named) > 0) {
+		l.guardFile(m, prefix, seen)
+	}
+}
+
+// guardFile looks for guards that a file has by its name, or under its own URL if a location has stripped a prefix. Where an
+// app is behind the files, these guards would close paths of the app, so the app answers instead of the file.
+func (l locator) guardFile(m *routing, prefix string, name []byte) {
+	file := m.site
+	switch homes := l.site.inner.stripped; {
+	case len(homes) == 0:
+		file = l.restrict(file, "", name, true)
+	case slices.Contains(homes, prefix):
+		file = l.restrict(file, prefix, name, true)
+	default:
+		for _, home := range homes {
+			file = l.restrict(file, home, name, true)
+		}
+	}
+	if l.site.inner.static {
+		m.site = file
+		return
+	}
+	was, is := m.site.guardSet(), file.guardSet()
+	m.sources.noFiles = was.access != is.access || was.guard != is.guard || is.guard != nil && file.Rules.ambiguous
+}
+
+// restrict adds to s the guards and limits of each location that a path may lie in. With namesPages, the names of the pages
+// that it stands for count too.
+func (l locator) restrict(s *Site, prefix string, path []byte, namesPages bool) *Site {
+	if prefix != "" {
+		path = slices.Concat([]byte(prefix), path)
+	}
+	l.path.read(path, l.servesFiles)
+	for _, part := range l.site.inner.parts {
+		if l.path.mayMatch(part) {
+			if s = s.restrictBy(part.site, l.path, namesPages); l.path.mustMatch(part.pathPrefix) {
 				return s
 			}
 		}
 	}
-	return s.restrictBy(site, p)
+	return s.restrictBy(l.site, l.path, namesPages)
 }
 
 // restrictBy adds the guards and limits that a part of the site, or a name within it, has for a path.
-func (s *Site) restrictBy(part *Site, p *spelling) *Site {
+func (s *Site) restrictBy(part *Site, p *spelling, namesPages bool) *Site {
 	for _, one := range part.inner.named {
-		if p.mayName(one.globs) || one.site.isStatic() && p.namesPage(one.globs) {
+		if p.mayName(one.globs) || namesPages && p.namesPage(one.globs) {
 			if s = s.restrict(one.site); p.mustName(one.globs) {
 				return s
 			}
@@ -127,7 +154,7 @@ func (s *Site) restrict(other *Site) *Site {
 	if more.limit != nil && more.limit != s.Limit && !slices.Contains(s.inner.limits, more.limit) {
 		both.inner.limits = append(slices.Clip(s.inner.limits), more.limit)
 	}
-	if more.access != nil {
+	if more.access != nil && more.access != rules.Access {
 		access := *more.access
 		access.also, rules.Access = rules.Access, &access
 	}
@@ -137,17 +164,6 @@ func (s *Site) restrict(other *Site) *Site {
 		rules.ambiguous = true
 	}
 	return &both
-}
-
-// hidesPage reports whether a path stands for a page whose name has guards, as /report does for "*.html". The app answers such
-// a request. To apply the guards instead would close all paths of the app.
-func (s *shard) hidesPage(site *Site, path []byte) bool {
-	if len(site.inner.guardedNames) == 0 {
-		return false
-	}
-	p := &s.scratch.spelling
-	p.read(path, true)
-	return slices.ContainsFunc(site.inner.guardedNames, p.namesPage)
 }
 
 // readsFile reports whether a file could answer a request.

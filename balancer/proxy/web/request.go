@@ -24,8 +24,7 @@ type requestInfo struct {
 	local    netip.AddrPort // that the client has connected to, if the workers are told of it
 	port     int            // of the worker; 0 = the usual one
 	rules    *Rules         // nil = there are none, or the peer before this node has applied them
-
-	forbidden *http1.Refusal // answers in place of a worker; see routing.fileOnly
+	sources  sources
 }
 
 // acceptedEncoding is what a request says about compressed answers.
@@ -38,7 +37,7 @@ type acceptedEncoding struct {
 func (x *exchange) describe(r *http1.Request, m *routing) {
 	c, fromPeer := x.c, x.c.arrival.Peer != ""
 	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrade: bytes.Clone(r.Switch),
-		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site), forbidden: m.fileOnly}
+		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site), sources: m.sources}
 	grpc := x.hasGRPCWorkers()
 	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
 	if m.site.Cookie {

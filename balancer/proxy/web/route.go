@@ -11,14 +11,20 @@ import (
 
 // routing is what is to be done with a request: it is a site's, or has a reply of our own.
 type routing struct {
-	site     *Site
-	reply    *reply
-	file     Presence       // of the site's files has it
-	doubt    bool           // its password is to be checked
-	path     []byte         // in the form that decides
-	port     int            // of the worker; 0 = the usual one
-	fileOnly *http1.Refusal // what a guard answers unless a file does; nil = workers may answer
+	site    *Site
+	reply   *reply
+	file    Presence // of the site's files has it
+	doubt   bool     // its password is to be checked
+	path    []byte   // in the form that decides
+	port    int      // of the worker; 0 = the usual one
+	sources sources
 	origin
+}
+
+// sources limits what may answer a request.
+type sources struct {
+	fileOnly *http1.Refusal // what a guard answers unless a file does; nil = workers may answer
+	noFiles  bool           // the file for this path has guards that the request has not passed
 }
 
 // route finds out whose a request is.
@@ -27,10 +33,9 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 	if why = c.findSite(r, &m); why != nil || m.reply != nil {
 		return m, why
 	}
-	whole := m.site
 	if c.arrival.Peer == "" { // a peer has applied the locations to the requests that it forwards
-		if whole.divided() {
-			m.site = c.s.locate(whole, r, m.path)
+		if m.site.divided() {
+			locate(c, r, &m)
 		}
 		if why = c.admitted(r, &m); why != nil || m.reply != nil {
 			return m, why
@@ -45,7 +50,7 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 	if rules := c.rules(m.site); rules != nil && rules.Strip != "" {
 		strip(r, m.path, rules.Strip)
 	}
-	if m.site.Files != nil && m.port == 0 && readsFile(r) && !c.s.hidesPage(whole, r.Path) {
+	if m.site.Files != nil && m.port == 0 && readsFile(r) && !m.sources.noFiles {
 		m.file = m.site.Files.Look(string(r.Path))
 	}
 	return m, nil
@@ -58,6 +63,7 @@ func (c *client) findSite(r *http1.Request, m *routing) *http1.Refusal {
 		m.client, _ = netip.ParseAddrPort(string(field(&r.Head, fieldClient)))
 		m.site = t.App(string(field(&r.Head, fieldSite)))
 		m.port, _ = strconv.Atoi(string(field(&r.Head, fieldWorker)))
+		m.sources.noFiles = m.site != nil && m.site.Files != nil && field(&r.Head, fieldNoFiles) != nil
 		if m.site == nil || !m.client.IsValid() {
 			return noWorkerHere()
 		}

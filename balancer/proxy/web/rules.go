@@ -252,7 +252,7 @@ func (c *client) guarded(r *http1.Request, m *routing) {
 	}
 	// A certificate authority comes from anywhere and has no password. It may read the file that certbot has written.
 	if m.reply != nil && m.site.Files != nil && rules.Strip == "" && readsFile(r) && isChallenge(r.Path) {
-		m.fileOnly, m.reply = &http1.Refusal{Status: m.reply.status, Why: m.reply.text}, nil
+		m.sources.fileOnly, m.reply = &http1.Refusal{Status: m.reply.status, Why: m.reply.text}, nil
 	}
 }
 

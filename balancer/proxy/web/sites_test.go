@@ -38,6 +38,7 @@ var siteTests = map[string]func(*testing.T, arrangement){
 	"GRPCWorkerWithFewStreams":            testGRPCWorkerWithFewStreams,
 	"GuardIsSlowOnce":                     testGuardIsSlowOnce,
 	"GuardsHoldForStrippedPaths":          testGuardsHoldForStrippedPaths,
+	"GuardsHoldOnEveryWayToAPath":         testGuardsHoldOnEveryWayToAPath,
 	"GuardsOfPagesHoldWithoutTheirEnding": testGuardsOfPagesHoldWithoutTheirEnding,
 	"LargeBodies":                         testLargeBodies,
 	"LargeMetadataAffectsOnlyItsCall":     testLargeMetadataAffectsOnlyItsCall,

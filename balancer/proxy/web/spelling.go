@@ -3,6 +3,8 @@ package web
 import (
 	"bytes"
 	"slices"
+	"unicode"
+	"unicode/utf8"
 
 	"meshnode/balancer/proxy/web/http1"
 )
@@ -59,12 +61,15 @@ func (p *spelling) readSegments() {
 		if cut := slices.IndexFunc(segment, endsName); cut >= 0 {
 			segment, p.skips = segment[:cut], p.skips || len(rest) > 0
 		}
-		switch segment = trimSpace(segment); string(segment) {
+		start := len(p.loose)
+		p.loose = appendFolded(append(p.loose, '/'), segment)
+		segment, p.loose = trimSpace(p.loose[start+1:]), p.loose[:start]
+		switch string(segment) {
 		case "", ".":
 		case "..":
 			p.skips, p.climbs = true, true
 		default:
-			p.loose = appendLower(append(p.loose, '/'), segment)
+			p.loose = append(append(p.loose, '/'), segment...)
 		}
 	}
 }
@@ -83,12 +88,19 @@ func trimSpace(b []byte) []byte {
 	return b
 }
 
-func appendLower(b, text []byte) []byte {
-	for _, c := range text {
-		if c >= 'A' && c <= 'Z' {
-			c += 'a' - 'A'
+// appendFolded appends a text in lower case. The way over upper case also turns the Kelvin sign into k, as JavaScript does.
+func appendFolded(b, text []byte) []byte {
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		switch {
+		case r >= 'A' && r <= 'Z':
+			b = append(b, byte(r)+'a'-'A')
+		case n == 1:
+			b = append(b, text[0])
+		default:
+			b = utf8.AppendRune(b, unicode.ToLower(unicode.ToUpper(r)))
 		}
-		b = append(b, c)
+		text = text[n:]
 	}
 	return b
 }
@@ -138,7 +150,5 @@ func (p *spelling) mustName(g globs) bool {
 	return !p.skips && g.hold(p.loose) && g.hold(p.decoded) && g.hold(p.literal)
 }
 
-// namesPage reports whether a page that the path stands for has one of the names only by its ending or its index.
-func (p *spelling) namesPage(g globs) bool {
-	return (g.hold(p.pages[0]) || g.hold(p.pages[1])) && !p.mayName(g)
-}
+// namesPage reports whether a page that the path stands for has one of the names.
+func (p *spelling) namesPage(g globs) bool { return g.hold(p.pages[0]) || g.hold(p.pages[1]) }

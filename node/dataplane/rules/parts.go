@@ -40,6 +40,16 @@ func Parts(w spec.Web) (out []Part) {
 	return out
 }
 
+// Stripped are the prefixes that a site as a whole takes off its paths.
+func Stripped(w spec.Web) (out []string) {
+	if w.Rules.StripPath {
+		for _, path := range w.Paths {
+			out = append(out, strings.TrimSuffix(letters(path), "/"))
+		}
+	}
+	return out
+}
+
 // Named are the parts of a site, or of one of its parts, that are files and folders with certain names. What keeps clients out comes first.
 func Named(w spec.Web, around Part) (out []Part) {
 	words := slices.DeleteFunc(slices.Sorted(maps.Keys(w.Locations)), func(word string) bool { return strings.Contains(word, "/") })

@@ -151,11 +151,15 @@ func (c *Conn) Dispatch() (more bool) {
 		c.ready[i].dispatch()
 	}
 	c.ready = slices.Delete(c.ready, 0, n)
-	n = 0
+	kept, n := 0, 0
 	for waiting := len(c.blocked); n < waiting && !c.wire.Full(); n++ {
-		c.blocked[n].resume()
+		if s := c.blocked[n]; c.out.window <= 0 && s.out.held != nil { // it keeps its place, ahead of those that have had their turn
+			c.blocked[kept], kept = s, kept+1
+		} else {
+			s.resume()
+		}
 	}
-	c.blocked = slices.Delete(c.blocked, 0, n)
+	c.blocked = slices.Delete(c.blocked, kept, n)
 	c.flush()
 	c.out.scheduled = false
 	return slices.ContainsFunc(c.ready, func(s *Stream) bool { return !s.conn.budget.defers(s) })

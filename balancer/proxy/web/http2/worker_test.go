@@ -56,6 +56,16 @@ func TestCallMayPauseBeforeItsEnd(t *testing.T) {
 	p.raw(frameWindowUpdate, 0, 1, number(3)).expect("DATA llo; grpc-status=0 END")
 }
 
+// A busy stream must not take each update of the connection's window.
+func TestStreamsTakeTurnsAtTheWindow(t *testing.T) {
+	p := newClient(t).set(settingInitialWindow, maxInt31)
+	p.whole(1, get).write("HTTP/1.1 200 \r\nContent-Length: 99999\r\n\r\n" + strings.Repeat("a", defaultWindow+10))
+	p.whole(3, get).write("HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nbb").frames()
+	for _, want := range []string{"DATA a", "DATA b", "DATA a", "DATA b END"} {
+		p.raw(frameWindowUpdate, 0, 0, number(1)).expect(want)
+	}
+}
+
 func TestOnlyCallsMayPause(t *testing.T) {
 	p := newClient(t).whole(1, call).write(callAnswer+"0\r\ngrpc-status: 0\r\n\r\n").wait(time.Second).whole(3, get).write(chunked)
 	p.full = true
