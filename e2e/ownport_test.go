@@ -78,7 +78,7 @@ func TestOwnPortOfAGuardedSite(t *testing.T) {
 			}
 		}
 		expectSite(t, l, nodes, situation{host: "node.test", path: "/", login: "ann:secret", want: "200 "})
-		expectStatus(t, nodes[1], "node: its own port :3000 is open to the network, and clients there pass basic_auth", want)
+		expectStatus(t, nodes[1], "node: its own port :3000 is open to the network, and clients there bypass basic_auth", want)
 	}
 	for _, verb := range []string{"plan", "apply", "plan"} {
 		if out := run(verb, "open.yaml"); strings.Count(out, "close it with own_port: false") != 2 {

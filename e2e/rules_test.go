@@ -112,7 +112,7 @@ func TestDirectives(t *testing.T) {
 		return all
 	}
 	before := processes()
-	if out := nodes[1].Must("status").Out; !strings.Contains(out, "shop: its own port :3000 is open to the network, and clients there pass allow, deny, basic_auth") {
+	if out := nodes[1].Must("status").Out; !strings.Contains(out, "shop: its own port :3000 is open to the network, and clients there bypass allow, deny, basic_auth") {
 		t.Errorf("nothing says that port 3000 is open: %s", out)
 	}
 	if out := nodes[0].Must("start", file).Out + nodes[1].Must("describe", "-json", "shop").Out; strings.Contains(out, "$2") || strings.Contains(out, "secret\"") || !strings.Contains(out, "unchanged") {

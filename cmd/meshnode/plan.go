@@ -179,7 +179,7 @@ func differences(old, app spec.App) []difference {
 	return out
 }
 
-// isVariable reports whether a key is that of a variable.
+// isVariable reports whether a key is that of a variable, or of a user's password.
 func isVariable(key string) bool {
-	return strings.HasPrefix(key, "env.") || strings.HasPrefix(key, "process.secret_env.")
+	return strings.HasPrefix(key, "env.") || strings.HasPrefix(key, "process.secret_env.") || strings.Contains(key, ".basic_auth.")
 }

@@ -22,7 +22,7 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 		{name: "open service port", keys: "listen: 6379", flags: "-port 6379",
 			want: "warning: app: port 6379 (Redis) is open to the network"},
 		{name: "guards and an open port", keys: `hosts: "a.test", deny: "all"`, flags: "-host a.test -deny all",
-			want: "warning: app: its own port is open to the network unless it listens on 127.0.0.1, and clients there pass deny; close it"},
+			want: "warning: app: its own port is open to the network unless it listens on 127.0.0.1, and clients there bypass deny; close it"},
 		{name: "different Node.js", findings: []api.Look{{Node: "a", NodeJS: "v20.1.0"}, {Node: "b", NodeJS: "v22.2.0"}},
 			want: "warning: app runs with different releases of Node.js: a v20.1.0, b v22.2.0"},
 		{name: "missing program", findings: []api.Look{{Node: "a"}, {Node: "b", Error: "node is not in PATH"}},
@@ -40,6 +40,18 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 			if code := term.run(t, line); code == exitFailed || strings.Count(term.errs.String(), c.want) != 1 {
 				t.Errorf("%s: %s: exit code %d, want one %q in:\n%s", c.name, line, code, c.want, term.errs)
 			}
+		}
+	}
+}
+
+// The output of plan ends up in the logs of builds.
+func TestPlanShowsNoPassword(t *testing.T) {
+	term := online(t, &fakeNode{})
+	withFile(t, term, "eco.json", `{ script: "server.js", hosts: "a.test", basic_auth: { ann: "pw-1" },
+		locations: { "/a": { basic_auth: { bob: "pw-2" } } } }`)
+	for _, line := range []string{"plan eco.json", "plan -json eco.json"} {
+		if term.run(t, line); strings.Count(term.out.String(), "basic_auth.") != 2 || strings.Contains(term.out.String(), "pw-") {
+			t.Errorf("%s:\n%s%s", line, term.out, term.errs)
 		}
 	}
 }

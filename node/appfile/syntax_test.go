@@ -13,6 +13,7 @@ func TestSyntaxErrorsNameTheirCause(t *testing.T) {
 	dir := place(t)
 	for _, c := range []struct{ name, source, want string }{
 		{"a.yaml", "apps:\n\t- script: server.js\n", ":2: this line is indented with a tab"},
+		{"a.yaml", "apps:\n  -\tscript: server.js\n", ":2: a tab follows the dash"},
 		{"a.yaml", app + "\tinstances: 2\n", ":4: this line is indented with a tab"},
 		{"a.yaml", app + "  \tinstances: 2\n", ":4: this line is indented with a tab"},
 		{"a.yaml", "apps:\r\n\t- script: server.js\r\n", ":2: this line is indented with a tab"},

@@ -30,6 +30,7 @@ func yamlMistakes() []yamlMistake {
 	return []yamlMistake{
 		{removeInvisible, func(line string) error { return invisibleError(firstInvisible(line)) }},
 		replace(`^( *)\t[ \t]*`, "$1  ", errors.New("this line is indented with a tab, which YAML does not allow; indent with spaces")),
+		replace(`^( *-)\t[ \t]*`, "$1 ", errors.New("a tab follows the dash of this line; write a space there")),
 		replace(`^(\s*)[–—−•] `, "$1- ", errDash),
 		replace("["+typographicAll+"]", `"`, errTypographic),
 		replace(`^(\s*(?:- )?[A-Za-z_]\w*):([^\s:])`, "$1: $2", errors.New("a space is missing after the colon; write key: value")),

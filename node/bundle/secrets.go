@@ -36,7 +36,7 @@ func (f *folder) dropSecrets(known []string) {
 		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] && !slices.Contains(f.taken, "!"+file.Path) {
 			f.bytes -= file.Size
 			f.notes = append(f.notes, file.Path+" stays behind: it has the values of secret variables or passwords; "+
-				"if the app reads it, take it along by the line !"+file.Path+" in "+IgnoreFile)
+				"if the app needs it, move them to a file of their own, or upload them by the line !"+file.Path+" in "+IgnoreFile)
 			continue
 		}
 		f.files[kept], f.stamps[kept] = file, f.stamps[i]

@@ -28,7 +28,7 @@ func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
 		if port := ownOpenPort(scan, app); port != 0 {
 			what := fmt.Sprintf("%s: its program listens on all addresses of %s, so port %d is open to the network", name, c.cluster.Node, port)
 			if keys := app.Web.GuardKeys(); len(keys) > 0 {
-				what += ", and clients there pass " + strings.Join(keys, ", ")
+				what += ", and clients there bypass " + strings.Join(keys, ", ")
 			}
 			out = append(out, api.Warning{App: name, Exposed: true, What: what, Remedy: "set the program's own bind address to 127.0.0.1"})
 		}

@@ -366,7 +366,10 @@ func (v *caddySite) leads(d directive, w where, to, code string) bool {
 	}
 	for _, path := range w.paths {
 		from, only := strings.CutPrefix(path, "=")
-		from = strings.TrimSuffix(from, "*")
+		from, letters := strings.CutSuffix(from, "*")
+		if letters && !strings.HasSuffix(from, "/") {
+			v.notes.add(d, "only %s and the paths below it are redirected; others that begin with these letters reach the app", from)
+		}
 		target := to
 		if rest {
 			target = head + strings.TrimSuffix(from, "/")

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"os"
 	"path"
 	"slices"
@@ -158,6 +159,9 @@ func (v *server) location(l location, s, around scope) {
 	returns := slices.ContainsFunc(l.from.block, func(c directive) bool { return c.name == "return" }) // before access is checked
 	if len(v.routes)+len(v.spots) == before && !returns {
 		keepGuards(v, l, s, around)
+	}
+	if l.part == whyRegexp && (l.names != "" || l.path != "/") && !v.rules(s).sameGuards(v.rules(around)) {
+		v.notes.know(l.from, "its access rules now hold for %s, which is more than this expression matched", cmp.Or(l.names, l.path))
 	}
 	v.nestedLocations(l, s)
 }

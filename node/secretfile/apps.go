@@ -180,21 +180,25 @@ func (w *walker) isApp(o object) bool {
 		l, isLiteral := value.(literal)
 		_, isObject := value.(object)
 		switch key = appfile.NormalizeKey(key); {
-		case key == "exec_mode", key == secretEnvKey && !isLiteral, key == basicAuthKey && (!isLiteral || strings.Contains(l.text, ":")),
+		case key == "exec_mode", key == secretEnvKey && !isLiteral, key == basicAuthKey && (!isLiteral || login.MatchString(l.text)),
 			key == "env" && isObject && text != "" && o["script"] != nil:
 			return true
 		case key == "env" || strings.HasPrefix(key, "env_"):
 			typical = typical || text != "" && !isLiteral
 		default:
-			typical = typical || slices.Contains([]string{basicAuthKey, "instances", "interpreter", "hosts", "locations", "spa"}, key)
+			typical = typical || slices.Contains([]string{"instances", "interpreter", "hosts", "locations", "spa"}, key) ||
+				key == basicAuthKey && !strings.Contains(l.text, " ") // the name of a file
 		}
 	}
 	known := w.countKnownKeys(o)
 	if typical {
 		return 2*known > len(o)
 	}
-	return known == len(o) && text != "" && len(o) > 2 // a name and a script alone reveal nothing
+	return known == len(o) && strings.ContainsAny(text, "./") && len(o) > 2 // a name and a script alone reveal nothing
 }
+
+// login is user:password, and no sentence with a colon.
+var login = regexp.MustCompile(`^[^\s:]+:\S`)
 
 func (w *walker) countKnownKeys(o object) (count int) {
 	for key := range o {

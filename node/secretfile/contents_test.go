@@ -122,6 +122,7 @@ func TestOrdinaryFiles(t *testing.T) {
 		{"config.js", "export default { root: '/app/', env: 'production', api: '/api' }"},
 		{"federation.json", `{"apps":[{"name":"cart","root":"/cart"}]}`},
 		{"en.json", `{"connect":"Connect","name":"Name","port":"Port"}`},
+		{"en.json", `{"name":"Name","script":"Script","basic_auth":"Basic authentication: on"}`},
 		{"plugin.json", `{"name":"widget","script":"widget.js"}`},
 		{"eslint.json", `{"root":true,"env":{"node":true}}`},
 		{"config.json", `{"port":3000,"basicAuth":{"user":"ann"}}`},

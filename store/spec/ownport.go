@@ -76,9 +76,9 @@ func (a App) Bypass(bind, sitePort string, unknown bool) string {
 	}
 	switch guards := strings.Join(keys, ", "); {
 	case len(open) > 0:
-		return fmt.Sprintf("%s: its own port %s is open to the network, and clients there pass %s", a.Name, strings.Join(open, ", "), guards)
+		return fmt.Sprintf("%s: its own port %s is open to the network, and clients there bypass %s", a.Name, strings.Join(open, ", "), guards)
 	case unknown:
-		return fmt.Sprintf("%s: its own port is open to the network unless it listens on 127.0.0.1, and clients there pass %s", a.Name, guards)
+		return fmt.Sprintf("%s: its own port is open to the network unless it listens on 127.0.0.1, and clients there bypass %s", a.Name, guards)
 	}
 	return ""
 }

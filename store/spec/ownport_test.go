@@ -20,12 +20,12 @@ func TestBypass(t *testing.T) {
 		want   string
 	}{
 		"addresses": {guarded, []string{":3000", "127.0.0.1:8081", "localhost:1", "[::1]:2", "10.0.0.1:81", ":80", ":53/udp"}, "",
-			"port :3000, 10.0.0.1:81 is open to the network, and clients there pass deny"},
+			"port :3000, 10.0.0.1:81 is open to the network, and clients there bypass deny"},
 		"loopback by -app-bind": {guarded, open, "127.0.0.2", ""},
 		"no guard":              {site(func(w *Web) { w.Locations = nil }), open, "", ""},
 		"closed":                {site(func(w *Web) { w.OwnPortClosed = true }), open, "", ""},
 		"protocol http":         {site(func(w *Web) { w.Protocol = ProtocolHTTP }), open, "", ""},
-		"client_ca":             {site(func(w *Web) { w.Protocol, w.ClientCA = ProtocolHTTP, "a CA" }), open, "", "pass client_ca"},
+		"client_ca":             {site(func(w *Web) { w.Protocol, w.ClientCA = ProtocolHTTP, "a CA" }), open, "", "bypass client_ca"},
 	} {
 		got := App{Listen: c.listen, Care: Care{Web: c.web}}.Bypass(c.bind, "80", false)
 		if !strings.HasSuffix(got, c.want) || c.want == "" && got != "" {
