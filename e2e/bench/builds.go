@@ -15,44 +15,65 @@ import (
 )
 
 const (
-	builds     = "two builds"
-	buildTurns = 30 // of each build, for each protocol
+	builds      = "two builds"
+	buildStarts = 6 // of both clusters
+	buildTurns  = 4 // of each build after a start, for each protocol
 )
 
 // runBuilds compares the CPU time for a request with that of an earlier build. Both clusters run side by side and take short
-// turns, because whole rounds differ by more than the few percent that matter here.
-func runBuilds(ctx context.Context, j job, now front.Front, r *result) (err error) {
+// turns, because whole rounds differ by more than the few percent that matter here. Two starts of one build differ too, so
+// the clusters start several times, and swap their order and their addresses.
+func runBuilds(ctx context.Context, j job, r *result) error {
 	if j.Before == "" {
 		return fmt.Errorf("no earlier build: name one with BEFORE=: %w", errors.ErrUnsupported)
 	}
-	dir := filepath.Join(j.Dir, "before")
-	before, err := front.New(j.Contender, j.Before, dir)
-	s, serviceErr := j.cheap()
-	if err := errors.Join(err, serviceErr, os.Mkdir(dir, 0o755)); err != nil {
-		return err
+	costs := make(map[string][]float64)
+	for start := range buildStarts {
+		if err := takeTurns(ctx, j, start, costs); err != nil {
+			return err
+		}
 	}
-	before.(*front.Mesh).Subnet = 1
-	defer func() { err = errors.Join(err, before.Close()) }()
-	if err := errors.Join(now.Open(ctx, s), before.Open(ctx, s)); err != nil {
-		return err
+	for _, protocol := range []string{"http1", "http2"} {
+		before, now := costs[protocol+"_before_us"], costs[protocol+"_us"]
+		var ratios []float64
+		for i := range now {
+			ratios = append(ratios, now[i]/before[i])
+		}
+		r.Figures[protocol+"_before_us"], r.Figures[protocol+"_us"] = median(before), median(now)
+		r.Figures[protocol+"_more_percent"] = 100 * (median(ratios) - 1)
+	}
+	return nil
+}
+
+// takeTurns starts a cluster of each build, and appends the cost of each turn to its figure.
+func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64) (err error) {
+	bins, figures := [2]string{j.Before, j.Bin}, [2]string{"_before_us", "_us"}
+	var fronts [2]front.Front
+	for subnet, k := range []int{start % 2, 1 - start%2} {
+		dir := filepath.Join(j.Dir, fmt.Sprint(start, "-", k))
+		f, newErr := front.New(j.Contender, bins[k], dir)
+		s, serviceErr := j.cheap()
+		if err := errors.Join(newErr, serviceErr, os.Mkdir(dir, 0o755)); err != nil {
+			return err
+		}
+		fronts[k], f.(*front.Mesh).Subnet = f, subnet
+		defer func() { err = errors.Join(err, f.Close()) }()
+		if err := f.Open(ctx, s); err != nil {
+			return err
+		}
 	}
 	settled()
 	for protocol, turn := range map[string]func(context.Context, string, []int) (float64, error){"http1": turnOfHTTP1, "http2": turnOfHTTP2} {
-		var costs [2][]float64
-		var ratios []float64
 		for i := range buildTurns {
 			for _, k := range []int{i % 2, 1 - i%2} {
-				f := []front.Front{before, now}[k]
-				cost, err := turn(ctx, "http://"+f.Doors()[0]+"/", append(f.Processes().Own, f.Processes().Back...))
+				p := fronts[k].Processes()
+				cost, err := turn(ctx, "http://"+fronts[k].Doors()[0]+"/", append(p.Own, p.Back...))
 				if err != nil {
 					return err
 				}
-				costs[k] = append(costs[k], cost)
+				costs[protocol+figures[k]] = append(costs[protocol+figures[k]], cost)
 			}
-			ratios = append(ratios, costs[1][i]/costs[0][i])
 		}
-		r.Figures[protocol+"_before_us"], r.Figures[protocol+"_us"] = median(costs[0]), median(costs[1])
-		r.Figures[protocol+"_more_percent"] = 100 * (median(ratios) - 1)
 	}
 	return nil
 }

@@ -120,7 +120,7 @@ func runFront(ctx context.Context, j job, r *result) (err error) {
 	case kindHTTP2:
 		err = runHTTP2(ctx, j, f, r)
 	case kindBuilds:
-		err = runBuilds(ctx, j, f, r)
+		err = runBuilds(ctx, j, r)
 	case kindDirectives:
 		err = runDirectives(ctx, j, f, r)
 	case kindSkew, kindRates:

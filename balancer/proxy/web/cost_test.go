@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/proxy/web/http1"
 )
 
@@ -23,7 +24,7 @@ func BenchmarkDirectives(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			e := &Engine{}
 			e.table.Store(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: rules}}}))
-			c := &client{s: &shard{e: e}, arrival: &Arrival{Client: netip.MustParseAddrPort("127.0.0.1:4711")}}
+			c := &client{s: &shard{e: e}, tcp: new(relay.Socket), arrival: &Arrival{Client: netip.MustParseAddrPort("127.0.0.1:4711")}}
 			var request http1.Request
 			var a http1.Answer
 			var out []byte

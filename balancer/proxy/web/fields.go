@@ -64,9 +64,10 @@ func (c *client) appendForwarded(b []byte, from *origin) []byte {
 	if c.arrival.Peer != "" {
 		return b
 	}
-	client := from.client.Addr().Unmap()
-	b = client.AppendTo(append(b, fieldFor+": "...))
-	b = client.AppendTo(append(b, "\r\n"+fieldReal+": "...))
+	start := len(b) + len(fieldFor+": ")
+	b = from.client.Addr().Unmap().AppendTo(append(b, fieldFor+": "...))
+	client := b[start:]
+	b = append(append(b, "\r\n"+fieldReal+": "...), client...)
 	b = append(b, "\r\n"+fieldProto+": http"...)
 	if from.secure {
 		b = append(b, 's')

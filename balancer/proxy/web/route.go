@@ -62,7 +62,9 @@ func (c *client) findSite(r *http1.Request, m *routing) *http1.Refusal {
 	if c.arrival.Peer != "" {
 		m.client, _ = netip.ParseAddrPort(string(field(&r.Head, fieldClient)))
 		m.site = t.App(string(field(&r.Head, fieldSite)))
-		m.port, _ = strconv.Atoi(string(field(&r.Head, fieldWorker)))
+		if port := field(&r.Head, fieldWorker); port != nil { // an error would cost an allocation
+			m.port, _ = strconv.Atoi(string(port))
+		}
 		m.sources.noFiles = m.site != nil && m.site.Files != nil && field(&r.Head, fieldNoFiles) != nil
 		if m.site == nil || !m.client.IsValid() {
 			return noWorkerHere()
