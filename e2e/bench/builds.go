@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"meshnode/e2e/bench/contender"
@@ -17,12 +19,12 @@ import (
 const (
 	builds      = "two builds"
 	buildStarts = 6 // of both clusters
-	buildTurns  = 4 // of each build after a start, for each protocol
+	buildTurns  = 3 // after each start, for each protocol
 )
 
-// runBuilds compares the CPU time for a request with that of an earlier build. Both clusters run side by side and take short
-// turns, because whole rounds differ by more than the few percent that matter here. Two starts of one build differ too, so
-// the clusters start several times, and swap their order and their addresses.
+// runBuilds compares the CPU time for a request with that of an earlier build. Both clusters are under load at the same
+// time, because the machine's speed changes by more from second to second than the few percent that matter here.
+// Two starts of one build differ too, so the clusters start several times, and swap their order and their addresses.
 func runBuilds(ctx context.Context, j job, r *result) error {
 	if j.Before == "" {
 		return fmt.Errorf("no earlier build: name one with BEFORE=: %w", errors.ErrUnsupported)
@@ -35,14 +37,21 @@ func runBuilds(ctx context.Context, j job, r *result) error {
 	}
 	for _, protocol := range []string{"http1", "http2"} {
 		before, now := costs[protocol+"_before_us"], costs[protocol+"_us"]
-		var ratios []float64
-		for i := range now {
-			ratios = append(ratios, now[i]/before[i])
-		}
 		r.Figures[protocol+"_before_us"], r.Figures[protocol+"_us"] = median(before), median(now)
-		r.Figures[protocol+"_more_percent"] = 100 * (median(ratios) - 1)
+		r.Figures[protocol+"_more_percent"], r.Figures[protocol+"_error"] = meanIncrease(before, now)
 	}
 	return nil
+}
+
+// meanIncrease returns by how many percent the second of each pair is larger, as a geometric mean with its standard error.
+func meanIncrease(before, now []float64) (percent, standardError float64) {
+	var sum, squares float64
+	for i := range now {
+		d := math.Log(now[i] / before[i])
+		sum, squares = sum+d, squares+d*d
+	}
+	n := float64(len(now))
+	return 100 * math.Expm1(sum/n), 100 * math.Sqrt((squares-sum*sum/n)/(n-1)/n)
 }
 
 // takeTurns starts a cluster of each build, and appends the cost of each turn to its figure.
@@ -64,14 +73,19 @@ func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64
 	}
 	settled()
 	for protocol, turn := range map[string]func(context.Context, string, []int) (float64, error){"http1": turnOfHTTP1, "http2": turnOfHTTP2} {
-		for i := range buildTurns {
-			for _, k := range []int{i % 2, 1 - i%2} {
-				p := fronts[k].Processes()
-				cost, err := turn(ctx, "http://"+fronts[k].Doors()[0]+"/", append(p.Own, p.Back...))
-				if err != nil {
-					return err
-				}
-				costs[protocol+figures[k]] = append(costs[protocol+figures[k]], cost)
+		for range buildTurns {
+			var both sync.WaitGroup
+			var cost [2]float64
+			var errs [2]error
+			for k, f := range fronts {
+				p := f.Processes()
+				both.Go(func() { cost[k], errs[k] = turn(ctx, "http://"+f.Doors()[0]+"/", append(p.Own, p.Back...)) })
+			}
+			if both.Wait(); errors.Join(errs[:]...) != nil {
+				return errors.Join(errs[:]...)
+			}
+			for k, figure := range figures {
+				costs[protocol+figure] = append(costs[protocol+figure], cost[k])
 			}
 		}
 	}
@@ -80,7 +94,7 @@ func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64
 
 func turnOfHTTP1(ctx context.Context, url string, nodes []int) (float64, error) {
 	turn := result{Figures: make(map[string]float64)}
-	err := saturation{url: url, conns: forwardConns, time: time.Second, parties: []party{{"nodes", nodes}}}.run(ctx, &turn, "")
+	err := saturation{url: url, conns: forwardConns, time: 2 * time.Second, parties: []party{{"nodes", nodes}}}.run(ctx, &turn, "")
 	if failed := turn.Figures["failed"]; err == nil && failed > 0 {
 		err = fmt.Errorf("%.0f requests failed", failed)
 	}
@@ -103,7 +117,8 @@ func buildsTable(results []result) string {
 		rowsOf(results, kindBuilds, "", len(head), func(_, name string, rs []result) []string {
 			row := []string{policyOf(name)}
 			for _, p := range []string{"http1", "http2"} {
-				row = append(row, figure(rs, p+"_before_us", "%.1f"), figure(rs, p+"_us", "%.1f"), spread(rs, p+"_more_percent", "%.1f"))
+				row = append(row, figure(rs, p+"_before_us", "%.1f"), figure(rs, p+"_us", "%.1f"),
+					figure(rs, p+"_more_percent", "%.1f")+" ± "+figure(rs, p+"_error", "%.1f"))
 			}
 			return row
 		}))
