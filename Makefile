@@ -103,7 +103,7 @@ cluster50: ## fifty servers on this machine, and twenty: bandwidth, processor ti
 test-frameworks: ## projects of Next.js, Nuxt, Remix and SvelteKit from one server to four, changed, broken, rolled back; 10 minutes, as root, with npm's registry
 	MESHNODE_E2E_FRAMEWORKS=1 $(GO) test -count=1 -timeout=$(TIMEOUT) -v -run '^TestFrameworks$$' ./e2e
 
-test-http2: ## HTTP/2 with seven clients, floods and a slow link, and gRPC's own cases; 4 minutes, as root (apt-get install curl nghttp2-client python3-httpx python3-h2 chromium)
+test-http2: ## HTTP/2 with eight clients, floods and a slow link, and gRPC's own cases; 5 minutes, as root (apt-get install curl nghttp2-client python3-httpx python3-h2 chromium default-jdk-headless)
 	MESHNODE_E2E_HTTP2=1 $(PLAIN) test -trimpath -vet=off -count=1 -timeout=$(TIMEOUT) -v -run '$(or $(ONLY),^Test(HTTP2|GRPC))' ./e2e
 
 test-deploy: ## apps with packages of npm on servers with an empty disk, one and twenty at once; 10 minutes, as root, with npm's registry

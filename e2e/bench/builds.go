@@ -8,6 +8,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -71,6 +74,16 @@ func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64
 			return err
 		}
 	}
+	// The nodes get a core of their own. Otherwise a turn costs more or less by where the scheduler happens to put them.
+	others, nodes := []int{os.Getpid()}, []int{}
+	for _, f := range fronts {
+		p := f.Processes()
+		others, nodes = append(others, p.Serving()...), slices.Concat(nodes, p.Own, p.Back)
+	}
+	defer func() { err = errors.Join(err, pin(ctx, fmt.Sprint("0-", runtime.NumCPU()-1), os.Getpid())) }()
+	if err := errors.Join(pin(ctx, "1", others...), pin(ctx, "0", nodes...)); err != nil {
+		return err
+	}
 	settled()
 	for protocol, turn := range map[string]func(context.Context, string, []int) (float64, error){"http1": turnOfHTTP1, "http2": turnOfHTTP2} {
 		for range buildTurns {
@@ -87,6 +100,16 @@ func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64
 			for k, figure := range figures {
 				costs[protocol+figure] = append(costs[protocol+figure], cost[k])
 			}
+		}
+	}
+	return nil
+}
+
+// pin lets processes run only on some cores.
+func pin(ctx context.Context, cores string, pids ...int) error {
+	for _, pid := range pids {
+		if out, err := exec.CommandContext(ctx, "taskset", "-acp", cores, strconv.Itoa(pid)).CombinedOutput(); err != nil {
+			return fmt.Errorf("taskset: %w: %s", err, out)
 		}
 	}
 	return nil
