@@ -143,7 +143,8 @@ func (c *configuration) compare(t *testing.T, l *lab.Lab, notes []string) (reque
 			continue
 		}
 		differed++
-		named := slices.ContainsFunc(notes, func(n string) bool { return speaksOf(n, c.known(r), what) }) || c.closed && is.class >= 4
+		named := slices.ContainsFunc(notes, func(n string) bool { return speaksOf(n, c.known(r), what) }) || c.closed && is.class >= 4 ||
+			(is.status == 401 || is.status == 403) && unusualSpelling.MatchString(r.path) && strings.Contains(strings.Join(notes, ""), "other spellings")
 		if named && !private {
 			continue
 		}
@@ -165,6 +166,9 @@ func filesDiffer(path string) bool {
 	path = plainPath(path)
 	return strings.Contains(path, "/.") || filepath.Ext(path) == "" // a folder, or a page without its ending
 }
+
+// unusualSpelling matches the paths for which guards are stricter than NGINX's.
+var unusualSpelling = regexp.MustCompile(`[A-Z%]|//|/\.\./|./$`)
 
 var pathWord = regexp.MustCompile(`(?:^|[\s(\["'])\*?(/[^\s,;:()\]"']+)`)
 

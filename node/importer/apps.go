@@ -64,9 +64,22 @@ func (s *sites) apps() []app {
 	t.others()
 	t.redirected()
 	t.hidden()
+	noteSpellings(t)
 	t.name(t.built)
 	t.number(t.built)
 	return t.built
+}
+
+// noteSpellings says that the access rules of locations refuse more than those of the old server.
+func noteSpellings(t *town) {
+	isGuard := func(e entry) bool { return e.key == "allow" || e.key == "deny" || e.key == "basic_auth" }
+	for _, a := range t.built {
+		if slices.ContainsFunc(a.parts, func(p part) bool { return slices.ContainsFunc(p.keys, isGuard) }) {
+			t.notes.know(directive{name: t.all[0].from.name, at: t.all[0].from.at},
+				"access rules also hold for other spellings of their paths (capitals, dots, doubled slashes), and exceptions do not")
+			return
+		}
+	}
 }
 
 // others says what becomes of names that no site has. NGINX gives such names to its first site.
