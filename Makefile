@@ -5,7 +5,7 @@ TIMEOUT  ?= 30m
 FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
-.PHONY: build install uninstall packages test-packages test test-long test-programs test-import test-address test-cloud test-http2 test-random test-frameworks test-faults test-deploy cluster50 check format lint demo sim bench bench-proxies bench-restarts bench-logs bench-scale fuzz fuzz-short clean
+.PHONY: build install uninstall packages test-packages test test-all test-programs test-import test-address test-cloud test-http2 test-random test-frameworks test-faults test-deploy cluster50 check format lint demo sim bench bench-proxies bench-restarts bench-logs bench-scale fuzz fuzz-short clean
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
 build: ## one static binary, bin/meshnode
@@ -49,21 +49,21 @@ bench-scale: ## 1,000 apps, 2 GB of logs, deploys of 1 GB; 20 minutes, as root, 
 PLAIN := CGO_ENABLED=0 $(GO)
 ALONE := ./balancer/sim ./e2e/arch
 
-# Each of these takes minutes of both cores. Without them make test stays below 15 minutes; WHOLE=yes includes them.
-LONG := ^Test(UpgradeOfReleases|FormerScripts|ManualCommands|FeaturesTogether|ProgramsSeeWhatTheySeeUnderPM2|PackagesRunUnmodified)$$
+PACKAGES = $$($(GO) list ./... | grep -v /node_modules/)
 
-test: format ## formatting, vet, all tests but the long ones; the end-to-end tests say what they measured. It installs what they need, where it may
-	@status=0; left="$$(.ci/setup)" || status=$(if $(WHOLE),1,0); \
-	race="-race"; cgo=1; case "$$left" in *"race detector"*) race=""; cgo=0;; esac; export NODE_EXTRA_CA_CERTS=; set -x; \
-	CGO_ENABLED=$$cgo $(GO) test $$race -trimpath -p 4 -vet=off -shuffle=on -timeout=$(TIMEOUT) ./node/supervisor ./node/certs $$($(GO) list ./... | grep -v '/node_modules/\|/e2e$$\|/balancer/sim$$\|/e2e/arch$$') || status=1; \
-	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) $(ALONE) || status=1; \
-	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -v $(if $(WHOLE),,-skip '$(LONG)') ./e2e || status=1; \
-	{ set +x; } 2>/dev/null; if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
+test: ## the short tests, from Go's test cache where nothing has changed; needs no root and installs nothing
+	@NODE_EXTRA_CA_CERTS= $(PLAIN) test -short -trimpath -vet=off -p 4 ./node/supervisor ./e2e/smoke $(PACKAGES); status=$$?; \
+	echo "skipped: slow tests, the race detector, ACME, and all of ./e2e but smoke$$(command -v node >/dev/null || echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 
-test-long: ## upgrades from former releases, the manual's commands, a short random test, comparisons with PM2; 4 minutes, as root
-	-@.ci/setup
-	NODE_EXTRA_CA_CERTS= $(PLAIN) test -trimpath -vet=off -count=1 -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -v -run '$(LONG)' ./e2e
+test-all: format ## formatting, vet, and all tests of CI with the race detector; 20 minutes, as root. It installs what they need
+	@status=0; left="$$(.ci/setup)" || status=1; \
+	race="-race"; cgo=1; case "$$left" in *"race detector"*) race=""; cgo=0;; esac; export NODE_EXTRA_CA_CERTS=; set -x; \
+	CGO_ENABLED=$$cgo $(GO) test $$race -trimpath -p 4 -vet=off -shuffle=on -timeout=$(TIMEOUT) ./node/supervisor ./node/certs $$($(GO) list ./... | grep -v '/node_modules/\|/e2e$$\|/e2e/smoke$$\|/balancer/sim$$\|/e2e/arch$$') || status=1; \
+	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) $(ALONE) || status=1; \
+	$(PLAIN) test -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -p 1 -v ./e2e/smoke ./e2e || status=1; \
+	{ set +x; } 2>/dev/null; if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
+	exit $$status
 
 test-programs: ## gunicorn, uvicorn, puma and PHP under meshnode; those that are not installed are skipped, and their Debian packages named
 	$(GO) test -count=1 -timeout=$(TIMEOUT) -v -run '^(TestPrograms|TestGoProgram)$$' ./e2e
@@ -94,7 +94,7 @@ test-cloud: ## deploy/examples/cloud against mocks of the providers (AWS needs i
 
 FAULTS := ^(TestBadLinks|TestHundredTimesOfAJob|TestRunsAloneThroughEverything|TestServersRestartedInTurn|TestStoppedAndKilledServer|TestPartitions|TestServersOfDoubtfulIdentity|TestDisks|TestRestartsInTurn|TestDeathIsAgreedOn|TestHostileTraffic|TestHostileRaft|TestHalfOpenClients|TestPortsRunOut|TestSlowClients|TestOtherReleases|TestDescriptorsRunOut|TestKilledWorkerCostsOnlyWhatWasOnIt|TestKilledLeaderAndLostQuorum|TestEndlessLoop|TestMemoryAndCronRestart|TestReleaseThatBreaksOnTheSecondNode|TestLeaderKilledInTheMiddleOfARollout|TestUpgradeLosesNothing|TestBrokenBinariesAreRefused|TestKilledNodeProcessCostsNothing|TestStartMistakes|TestServersWithoutTheKey|TestPowerCut|TestClockJumps|TestNamesAreGone|TestDiskFullOfLogs|TestMemoryRunsOut|TestNoFalseDeath|TestLargeClusters|TestKilledInADeploy|TestCertificatesByACME|TestWorkersThatMisbehave|TestTyposChangeNothing|TestMalformedBodies|TestNobodyIsSentToAWorkerThatIsGone|TestStartOrder|TestCallsThatTheKernelLacks|TestKeyRotationInterrupted|TestIdleConnections|TestIdleWebSockets|TestOverloadIsOverSoon|TestWorkersAreNotBuried|TestPausesCostNoRequest)$$
 
-test-faults: ## every fault of the matrix, for longer than in make test, into e2e/FAULTS.md: an hour, as root, with strace; ONLY=regexp measures some rows again
+test-faults: ## every fault of the matrix, for longer than in make test-all, into e2e/FAULTS.md: an hour, as root, with strace; ONLY=regexp measures some rows again
 	NODE_EXTRA_CA_CERTS= MESHNODE_E2E_FAULTS=1 MESHNODE_E2E_FAULTS_FILE=FAULTS.md MESHNODE_E2E_CLUSTER=50 $(GO) test -count=1 -parallel=1 -timeout=90m -v -run '$(or $(ONLY),$(FAULTS))' ./e2e
 
 cluster50: ## fifty servers on this machine, and twenty: bandwidth, processor time, memory, times; 3 minutes, as root, into e2e/CLUSTER50.md

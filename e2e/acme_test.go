@@ -62,7 +62,7 @@ func startAuthorityFor(t *testing.T, h *lab.Host, sites map[string]string, valid
 		fmt.Fprintf(hosts, "%s %s\n", ip, site)
 	}
 	dir := t.TempDir()
-	selfSigned(t, dir, h.Name)
+	lab.SelfSigned(t, dir, h.Name)
 	config := `{"pebble": {"listenAddress": "0.0.0.0:14000", "managementListenAddress": "127.0.0.1:15000", "certificate": "cert.pem", "privateKey": "key.pem", "httpPort": 80, "tlsPort": 443,
 		"retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": ` + fmt.Sprint(int(validity.Seconds())) + `}}}}`
 	if err := os.WriteFile(filepath.Join(dir, "config.json"), []byte(config), 0o600); err != nil {

@@ -23,7 +23,7 @@ func TestPortsOfProgramsThatServedAlone(t *testing.T) {
 	n := l.Host(1).Start()
 	n.Voters(30*time.Second, 1, 1)
 	dir := t.TempDir()
-	selfSigned(t, dir, "site.test")
+	lab.SelfSigned(t, dir, "site.test")
 	app := filepath.Join(dir, "app.js")
 	if err := os.WriteFile(app, []byte(`
 const at = process.env.AT, end = (q, r) => r.end('up'), read = name => require('fs').readFileSync(__dirname + '/' + name)

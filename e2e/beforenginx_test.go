@@ -84,7 +84,7 @@ func readConfiguration(t *testing.T, path string) *configuration {
 	c.findPrograms()
 	if regexp.MustCompile(`\bssl\b|443`).MatchString(c.text) {
 		c.cert, c.key = filepath.Join(c.dir, "cert.pem"), filepath.Join(c.dir, "key.pem")
-		selfSigned(t, c.dir, append(slices.Clone(c.hosts), "localhost")...)
+		lab.SelfSigned(t, c.dir, append(slices.Clone(c.hosts), "localhost")...)
 	}
 	c.writeFiles(t)
 	return c

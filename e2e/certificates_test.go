@@ -21,7 +21,7 @@ func TestCertificatesAreShared(t *testing.T) {
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
 	dir := t.TempDir()
-	selfSigned(t, dir, "shop.example.com")
+	lab.SelfSigned(t, dir, "shop.example.com")
 	key, err := os.ReadFile(filepath.Join(dir, "key.pem"))
 	if err != nil {
 		t.Fatal(err)

@@ -24,8 +24,8 @@ func TestEdgeOfSites(t *testing.T) {
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
 	shop, own, ann := t.TempDir(), t.TempDir(), t.TempDir()
-	roots := map[string]*x509.CertPool{"shop.test": selfSigned(t, shop, "shop.test"), "own.test": selfSigned(t, own, "own.test")}
-	selfSigned(t, ann, "ann")
+	roots := map[string]*x509.CertPool{"shop.test": lab.SelfSigned(t, shop, "shop.test"), "own.test": lab.SelfSigned(t, own, "own.test")}
+	lab.SelfSigned(t, ann, "ann")
 	page := filepath.Join(shop, "down.html")
 	if err := os.WriteFile(page, []byte("<h1>back soon</h1>"), 0o600); err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func newTLSCluster(t *testing.T, l *lab.Lab) tlsSite {
 		t.Skip("port 443 needs network namespaces")
 	}
 	s := tlsSite{lab: l, nodes: l.Cluster("-http", "0.0.0.0:7947"), dir: t.TempDir()}
-	s.roots = selfSigned(t, s.dir, "shop.test")
+	s.roots = lab.SelfSigned(t, s.dir, "shop.test")
 	s.nodes[0].Must("cert", "import", filepath.Join(s.dir, "cert.pem"), filepath.Join(s.dir, "key.pem"))
 	return s
 }

@@ -24,7 +24,9 @@ var common = sync.OnceValues(func() (string, error) {
 })
 
 func TestMain(m *testing.M) {
-	flag.Parse()
+	if flag.Parse(); testing.Short() { // package smoke has the short ones
+		return
+	}
 	if most, err := strconv.Atoi(flag.Lookup("test.parallel").Value.String()); err == nil && most > 2 && lab.Crowded() { // several clusters at a time would have too little of the processors that are left
 		if err := flag.Set("test.parallel", "2"); err != nil {
 			panic(err)

@@ -119,7 +119,7 @@ func TestManualCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	selfSigned(t, dir, "shop.test")
+	lab.SelfSigned(t, dir, "shop.test")
 	for from, to := range map[string]string{"cert.pem": "fullchain.pem", "key.pem": "privkey.pem"} {
 		if err := os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)); err != nil {
 			t.Fatal(err)

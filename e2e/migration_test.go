@@ -57,7 +57,7 @@ func startOldServer(t *testing.T, d *debianLab) {
 
 // migration follows the manual while a client writes to the site without a pause.
 func migration(t *testing.T, d *debianLab) {
-	roots, ca := selfSigned(t, d.dir, "shop.example.com"), filepath.Join(d.dir, "cert.pem")
+	roots, ca := lab.SelfSigned(t, d.dir, "shop.example.com"), filepath.Join(d.dir, "cert.pem")
 	t.Setenv("CURL_CA_BUNDLE", ca)
 	startOldServer(t, d)
 	curl := func(host int, path string) string {

@@ -95,7 +95,7 @@ func TestHTTP2WebSocketToASiteWithItsOwnTLS(t *testing.T) {
 		"live.js": fmt.Sprintf(`const read = name => require('fs').readFileSync(__dirname + '/' + name);
 new (require(%q).WebSocketServer)({ server: require('https').createServer({ cert: read('cert.pem'), key: read('key.pem') }).listen(3001) })`,
 			filepath.Join(filepath.Dir(lab.App(t, "told.js")), "node_modules", "ws"))})
-	selfSigned(t, dir, "page.test", "live.test")
+	lab.SelfSigned(t, dir, "page.test", "live.test")
 	n.Must("cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
 	n.Must("start", "-n", "page", "-i", "1", "-host", "page.test", "-tls", "manual", filepath.Join(dir, "page.js"))
 	n.Must("start", "-n", "live", "-i", "1", "-host", "live.test", "-tls", "passthrough", filepath.Join(dir, "live.js"))

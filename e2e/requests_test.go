@@ -1,19 +1,10 @@
 package e2e
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"math/big"
-	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -107,7 +98,7 @@ func TestSiteOverTLS(t *testing.T) {
 	lab.Beside(t)
 	l, nodes := sites(t, "-host", "shop.test", "-tls", "manual", lab.App(t, "plain.js"))
 	dir := t.TempDir()
-	pool := selfSigned(t, dir, "shop.test")
+	pool := lab.SelfSigned(t, dir, "shop.test")
 	kept := l.Client(false)
 	tr := kept.Transport.(*http.Transport)
 	tr.TLSClientConfig = &tls.Config{RootCAs: pool, ServerName: "shop.test"}
@@ -143,35 +134,4 @@ func TestSiteOverTLS(t *testing.T) {
 		expect(n, "https", 443, http.StatusOK)
 		expect(n, "http", 80, http.StatusMovedPermanently)
 	}
-}
-
-// selfSigned writes a certificate for some names and its key, and returns a pool that trusts it.
-func selfSigned(t *testing.T, dir string, names ...string) *x509.CertPool {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	about := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: names[0]}, DNSNames: names, IPAddresses: []net.IP{net.IPv4(192, 0, 2, 1)}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, about, about, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, block := range map[string]*pem.Block{"cert.pem": {Type: "CERTIFICATE", Bytes: der}, "key.pem": {Type: "PRIVATE KEY", Bytes: secret}} {
-		if err := os.WriteFile(filepath.Join(dir, file), pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AddCert(cert)
-	return pool
 }

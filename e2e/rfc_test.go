@@ -157,7 +157,7 @@ func startRFCSites(t *testing.T) (*rfcSites, []*lab.Node) {
 			t.Fatal(err)
 		}
 	}
-	s.roots = selfSigned(t, s.dir, "secure.test")
+	s.roots = lab.SelfSigned(t, s.dir, "secure.test")
 	nodes[0].Must("cert", "import", filepath.Join(s.dir, "cert.pem"), filepath.Join(s.dir, "key.pem"))
 	nodes[0].Must("start", filepath.Join(s.dir, "ecosystem.config.js"))
 	for _, n := range nodes {

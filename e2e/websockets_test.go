@@ -103,7 +103,7 @@ http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHN
 		return err
 	}, func(failed int, first error) { t.Errorf("%d were not opened, the first: %v", failed, first) })
 	dir := t.TempDir()
-	selfSigned(t, dir, "shop.test")
+	lab.SelfSigned(t, dir, "shop.test")
 	next := another(t, "meshnode-next")
 	for _, step := range [][]string{{"reload", "web"}, {"scale", "web", "3"}, {"cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")},
 		{"start", "-n", "api", "-i", "1", "-mode", "port", "-path", "/api", lab.App(t, "port.js")}, {"upgrade", next}} {

@@ -503,8 +503,9 @@ var table = map[string][]uses{
 	"store/wholefile": {
 		{renameio, "replaces a file over a power cut too"},
 	},
-	"e2e":      nil, // promises on real binaries: see testTable
-	"e2e/arch": nil, // reads the source, imports nothing of it
+	"e2e":       nil, // promises on real binaries: see testTable
+	"e2e/smoke": nil, // the short ones among them
+	"e2e/arch":  nil, // reads the source, imports nothing of it
 	"e2e/lab": {
 		{"node/api", "reads what the command line answers, with its own types"},
 		{"e2e/lab/wire", "cables that delay, lose and cut"},
@@ -555,6 +556,7 @@ var testTable = map[string][]uses{
 	"node/dataplane": {{"node/cluster/clustertest", clusterOfOne}},
 	"node/importer":  {{"node/appfile", "reads what comes out"}},
 	"node/doctor":    {{"node/supervisor/cgroup", "why limits cannot be kept"}},
+	"e2e/smoke":      {{"e2e/lab", "hosts, nodes and clients"}},
 	"e2e": {
 		{"golang.org/x/net/dns/dnsmessage", "plays a name server"},
 		{"golang.org/x/net/http2", "floods of frames, and WebSockets on streams"},

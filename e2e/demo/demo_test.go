@@ -17,6 +17,9 @@ import (
 
 // TestDemo runs the whole demo once, with each of its apps, and looks at what it leaves behind.
 func TestDemo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts two clusters")
+	}
 	t.Run("node", func(t *testing.T) {
 		if _, err := exec.LookPath("node"); err != nil {
 			t.Skip("no node in PATH: install Node.js to run this test")

@@ -144,6 +144,9 @@ func Binary(t testing.TB) string {
 	t.Helper()
 	built.once.Do(func() {
 		dir, err := os.MkdirTemp("", "meshnode-e2e-")
+		if err == nil {
+			err = dependOnSources(root(t))
+		}
 		if err != nil {
 			built.err = err
 			return

@@ -32,6 +32,9 @@ const inNamespace = "MESHNODE_TEST_NAMESPACE"
 // own runs the test in a process that has a network and an /etc/hosts of its own, which end with it: a CA asks at the ports 80 and 443 of names. It is true in that process.
 func own(t *testing.T, hosts ...string) bool {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs root and a test CA")
+	}
 	if os.Getenv(inNamespace) == "" {
 		if program() == "" || os.Getuid() != 0 {
 			t.Skip("needs root, and a CA for tests: go install github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3")

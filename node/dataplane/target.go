@@ -51,7 +51,11 @@ func (t target) Checks(port uint16) bool {
 func (t target) Header() proxy.HeaderVersion { return proxy.HeaderVersion(t.w.Header) }
 
 // the outcomes of the two packages are the same by number
-var _ = [1]struct{}{}[int(nodeipc.Accepted)-int(proxy.Accepted)+int(nodeipc.Refused)-int(proxy.Refused)+int(nodeipc.Lost)-int(proxy.Lost)]
+var (
+	_ = [1]struct{}{}[int(nodeipc.Accepted)-int(proxy.Accepted)]
+	_ = [1]struct{}{}[int(nodeipc.Refused)-int(proxy.Refused)]
+	_ = [1]struct{}{}[int(nodeipc.Lost)-int(proxy.Lost)]
+)
 
 var (
 	_ proxy.Lender = target{}

@@ -21,6 +21,7 @@ const starve = `
 
 // A worker that wants the processor, and has hardly any of it for longer than a blocked one may be, is not replaced.
 func TestWorkerWithoutProcessor(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, starve+`
@@ -55,6 +56,7 @@ func TestWorkerWithoutProcessor(t *testing.T) {
 
 // A worker that wants the processor while it starts, and has hardly any of it, is given up to twice its time.
 func TestSuccessorWithoutProcessor(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	b.start(b.node(1, `require('http').createServer().listen(3000)`), StartFirst)

@@ -39,6 +39,7 @@ func watchesFiles() bool {
 
 // Each kind of change replaces the worker once, and what is ignored does not.
 func TestFilesChange(t *testing.T) {
+	skipIfShort(t)
 	b := newBench(t)
 	src := filepath.Join(b.dir, "src")
 	put(t, src+"/app.js")
@@ -83,6 +84,7 @@ func TestFilesChange(t *testing.T) {
 
 // A change brings back a worker that was given up: it may be what mends it. Also one that comes while another is being made good.
 func TestChangeMends(t *testing.T) {
+	skipIfShort(t)
 	b := newBench(t)
 	script := filepath.Join(b.dir, "app.sh")
 	write := func(text string) {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestEmbeddedWorkerIsMindedOnceItNeedsIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	site := func(release uint64, cron string) Spec {

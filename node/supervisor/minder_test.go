@@ -40,6 +40,7 @@ func (r *router) before(lines ...string) bool {
 }
 
 func TestWorkerThatGrewIsReplaced(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `
@@ -115,6 +116,7 @@ func TestRationsOfMemory(t *testing.T) {
 
 // By the clock all workers are replaced, one at a time, and one that had ended by itself is started; an app that is stopped stays so.
 func TestByTheClock(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	s := b.spec(1, "polite ready wait")
@@ -170,6 +172,7 @@ const hanging = `
 
 // A worker whose event loop is blocked leaves the routing, and is replaced, the successor first; one that was busy for a while is left alone.
 func TestHungWorker(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	short := b.node(2, strings.Replace(hanging, "MS", "1000", 1))

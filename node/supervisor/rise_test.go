@@ -43,6 +43,7 @@ func TestSlowFirstStart(t *testing.T) {
 
 // A successor that does not come up is refused, and the worker before it serves on.
 func TestSuccessorThatNeverListens(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	b.start(b.node(1, `require('http').createServer().listen(3000)`), StartFirst)
@@ -64,6 +65,7 @@ func TestSuccessorThatNeverListens(t *testing.T) {
 
 // A worker of which nobody ever saw that it listens is followed by one that need not either, though another of the app does.
 func TestWorkersThatNeverListenAreReplaced(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	script := `if (process.env.NODE_APP_INSTANCE === '0') require('http').createServer().listen(3000); setInterval(() => {}, 1000)`
@@ -115,6 +117,7 @@ func TestWordThatNeverComes(t *testing.T) {
 
 // A program that computes before its event loop begins is not up yet, and nobody replaces it for that, nor one that never listened.
 func TestComputingWorkerIsLeftAlone(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `
@@ -163,6 +166,7 @@ func TestPatience(t *testing.T) {
 
 // A worker that has had no processor yet is not ready for having been quiet.
 func TestWorkerThatCouldNotBegin(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `require('http').createServer().listen(3000);`)

@@ -7,6 +7,7 @@ import (
 
 // What fits a pattern replaces the worker, also in folders that come later; all else below the same folder does not.
 func TestFilesThatFitAPattern(t *testing.T) {
+	skipIfShort(t)
 	b := newBench(t)
 	put(t, b.dir+"/dist/app.js")
 	s := b.spec(1, "polite ready wait")

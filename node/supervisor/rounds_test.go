@@ -33,6 +33,7 @@ func (b *bench) kept() (names []string) {
 
 // A program that has done its work is not started again because the node has another process; by the clock it is.
 func TestSuccessorLeavesWhatHasRun(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	once, nightly := filepath.Join(b.dir, "once"), filepath.Join(b.dir, "nightly")
@@ -89,6 +90,7 @@ func TestEndIsKeptUntilItIsSettled(t *testing.T) {
 
 // What replaces workers by itself goes on with the workers that a former process started, and misses nothing that came between the two.
 func TestSuccessorWatchesAndKnowsTheTime(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	file := filepath.Join(b.dir, "settings")

@@ -25,6 +25,7 @@ func TestReplicaIsReadyAndNeverRouted(t *testing.T) {
 }
 
 func TestSuccessorThatDoesNotServeIsRefused(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
 	b.start(b.service(1, "true"), StartFirst)

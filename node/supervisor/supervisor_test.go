@@ -245,6 +245,7 @@ func TestStartErrors(t *testing.T) {
 
 // Nothing is left of a slot: no descriptor of ours, whether its starts work or fail.
 func TestDescriptorsAreGivenBack(t *testing.T) {
+	skipIfShort(t)
 	b := newBench(t)
 	count := func() int {
 		fds, err := os.ReadDir("/proc/self/fd")

@@ -1,0 +1,178 @@
+package smoke
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+)
+
+// patience limits each wait for an event. It is long because other packages are built and tested at the same time.
+const patience = time.Minute
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	lab.Cleanup()
+	os.Exit(code)
+}
+
+// shop is a project and the cluster that it is deployed to.
+type shop struct {
+	lab   *lab.Lab
+	nodes []*lab.Node
+	dir   string
+	tls   *tls.Config
+}
+
+// Each step builds on the one before, so that one cluster serves them all.
+func TestFromThreeServersToASite(t *testing.T) {
+	lab.NeedNode(t)
+	s := &shop{lab: lab.New(t, 3), dir: t.TempDir()}
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"form a cluster", s.formCluster}, {"deploy", s.deploy}, {"serve TLS", s.serveTLS},
+		{"reload under load", s.reload}, {"refuse a broken release", s.refuseBrokenRelease},
+	} {
+		t.Log(step.name)
+		if step.run(t); t.Failed() {
+			return
+		}
+	}
+}
+
+func (s *shop) formCluster(*testing.T) {
+	s.nodes = s.lab.Cluster()
+	s.nodes[0].Voters(patience, 3, 3)
+	s.nodes[1].Must("set", "http_port=8080", "https_port=8443")
+}
+
+func (s *shop) write(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// expect waits until every server answers for the site, and each worker has answered through it.
+func (s *shop) expect(t *testing.T, scheme string, port int) {
+	t.Helper()
+	for _, n := range s.nodes {
+		lab.Eventually(t, patience, func() error {
+			workers, err := lab.Many(s.client(false), fmt.Sprintf("%s://%s:%d/?ms=20", scheme, n.IP, port), 24, 12)
+			if err == nil && len(workers) < len(s.nodes) {
+				err = fmt.Errorf("through %s, only %v have answered", n.Name, workers)
+			}
+			return err
+		})
+	}
+}
+
+func (s *shop) client(newConns bool) *http.Client {
+	c := s.lab.Client(newConns)
+	c.Transport.(*http.Transport).TLSClientConfig = s.tls
+	return c
+}
+
+func (s *shop) deploy(t *testing.T) {
+	app, err := os.ReadFile(lab.App(t, "plain.js"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	hosts := []string{"shop.test"}
+	for _, n := range s.nodes {
+		hosts = append(hosts, n.IP)
+	}
+	s.write(t, "server.js", string(app))
+	s.write(t, "meshnode.yaml", "apps: [{ name: shop, script: server.js, instances: 1, tls: manual, hosts: ["+strings.Join(hosts, ", ")+"] }]")
+	s.nodes[2].Must("deploy", s.dir)
+	s.expect(t, "http", 8080)
+}
+
+func (s *shop) serveTLS(t *testing.T) {
+	dir := t.TempDir()
+	s.tls = &tls.Config{RootCAs: lab.SelfSigned(t, dir, "shop.test"), ServerName: "shop.test"}
+	s.nodes[0].Must("cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	s.expect(t, "https", 8443)
+}
+
+// underLoad runs a change while clients ask the site and the app's own port at every server. No request may fail.
+func (s *shop) underLoad(t *testing.T, change func()) {
+	t.Helper()
+	var urls []string
+	for _, n := range s.nodes {
+		urls = append(urls, "https://"+n.IP+":8443/", n.URL(3000, "/"))
+	}
+	load := lab.StartLoad(50, []*http.Client{s.client(true), s.client(false)}, urls)
+	sendMore := func() {
+		want := load.Sent() + 24
+		lab.Eventually(t, patience, func() error {
+			if sent := load.Sent(); sent < want {
+				return fmt.Errorf("%d of %d requests were sent", sent, want)
+			}
+			return nil
+		})
+	}
+	sendMore()
+	change()
+	sendMore()
+	if sent, failed, _ := load.Stop(); len(failed) > 0 {
+		t.Errorf("%d of %d requests have failed, the first: %s", len(failed), sent, failed[0])
+	}
+}
+
+func (s *shop) pids(t *testing.T) map[int]bool {
+	t.Helper()
+	workers, err := s.nodes[0].Workers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	pids := make(map[int]bool)
+	for _, w := range workers {
+		pids[w.PID] = true
+	}
+	return pids
+}
+
+// keptWorkers counts the workers of before that answer now.
+func (s *shop) keptWorkers(t *testing.T, before map[int]bool) (kept int) {
+	t.Helper()
+	for _, n := range s.nodes {
+		a, err := lab.Get(s.client(true), n.URL(3000, "/"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if before[a.PID] {
+			kept++
+		}
+	}
+	return kept
+}
+
+func (s *shop) reload(t *testing.T) {
+	before := s.pids(t)
+	s.underLoad(t, func() { s.nodes[1].Must("reload", "shop") })
+	if kept := s.keptWorkers(t, before); kept > 0 {
+		t.Errorf("%d old workers still answer", kept)
+	}
+}
+
+func (s *shop) refuseBrokenRelease(t *testing.T) {
+	before := s.pids(t)
+	s.write(t, "server.js", "throw new Error('a broken release')\n")
+	s.underLoad(t, func() {
+		if r := s.nodes[0].Run("deploy", s.dir); r.Code != 2 || !strings.Contains(r.Err, "a broken release") {
+			t.Errorf("exit code %d\n%s", r.Code, r.Err)
+		}
+	})
+	if kept := s.keptWorkers(t, before); kept != len(s.nodes) {
+		t.Errorf("only %d answers came from the workers of the good release", kept)
+	}
+}
