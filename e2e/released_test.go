@@ -214,10 +214,14 @@ func (p *past) refuses(upgraded int, key string, args []string) {
 // sites asks for a site while an old server is there. The first release knows none.
 func (p *past) sites(upgraded int) {
 	p.t.Helper()
-	r := p.nodes[upgraded].Run("start", "-n", "site", "-host", "site.test", "-tls", "off", "-sticky", "cookie", "-total", "1",
-		lab.App(p.t, "release.js"), "--", "3600")
+	first := p.old == lab.Release(p.t, released()[0])
+	args := []string{"-n", "site", "-host", "site.test", "-tls", "off"}
+	if !first { // it would refuse these flags before it came to the site
+		args = append(args, "-sticky", "cookie", "-total", "1")
+	}
+	r := p.nodes[upgraded].Run("start", append(args, lab.App(p.t, "release.js"), "--", "3600")...)
 	switch {
-	case p.old == lab.Release(p.t, released()[0]):
+	case first:
 		if r.Code == 0 || !strings.Contains(r.Err, "knows no sites") {
 			p.t.Errorf("a site, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
 		}
