@@ -226,7 +226,7 @@ func TestRefusedVerbsAreAudited(t *testing.T) {
 	lab.NeedNode(t)
 	n := lab.New(t, 1).Cluster()[0]
 	dir := writeProject(t, map[string]string{"app.js": "setInterval(() => {}, 1000)",
-		"broken.json": `{"script":"app.js","instances":"many"}`,
+		"broken.json": `{"script":"app.js","instances":99999}`,
 		"env.json":    `{"name":"env","script":"app.js","env":{"A":"b"}}`,
 		"secret.json": `{"name":"secret","script":"app.js","secret_env":{"A":"` + plainValue + `"}}`})
 	runIn(t, n, dir, "deploy", "-detach", "env.json")

@@ -82,7 +82,7 @@ func features() []feature {
 			settings: map[string]any{"mode": "port", "listen": 8086, "serves": "http://127.0.0.1:$PORT/", "shared_paths": []string{"data"}}},
 		{name: "vault", workers: 1, doors: []door{{port: 443, host: "vault.test", by: carded}},
 			settings: map[string]any{"script": "./witness.js", "exec_mode": "cluster", "hosts": []string{"vault.test"}, "tls": "manual", "client_ca": cardFile,
-				"limits": map[string]any{"open_files": 4096, "connections": 500, "connections_per_client": 500}}, env: map[string]string{"AT": "3003"}},
+				"own_port": false, "limits": map[string]any{"open_files": 4096, "connections": 500, "connections_per_client": 500}}, env: map[string]string{"AT": "3003"}},
 		{name: "proxied", workers: 1, doors: []door{{port: 8087, by: announced}},
 			settings: map[string]any{"mode": "port", "listen": 8087, "proxy_protocol": true, "on": map[string]any{"tag": tag}}},
 		{name: "pages", workers: 1, doors: []door{{port: 80, host: "pages.test", path: "/hello.txt", by: files}},
