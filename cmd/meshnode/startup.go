@@ -224,7 +224,8 @@ func (u *unit) settle(c *console, args []string) error {
 	if rest = append(rest, after...); len(rest) > 0 {
 		return usagef("behind -- stand flags of the node; %q is none", rest[0])
 	}
-	if _, err := node.Resolve(nil); err != nil {
+	// Only the flags are checked here. Without a folder, the check would fail for every caller but root.
+	if _, err := node.Resolve([]string{"MESHNODE_DATA_DIR=" + rootData}); err != nil {
 		return err
 	}
 	named := ""
