@@ -22,9 +22,9 @@ func TestPreloadOutOfReach(t *testing.T) {
 			}
 		}
 	}
-	nobody := &account{Account: keeper.Account{UID: 65534, GID: 65534}}
+	stranger := &account{Account: keeper.Account{UID: uint32(os.Getuid()) + 1, GID: 65534}}
 	for dir, want := range map[string]bool{open: true, closed: false} {
-		if got := nobody.reads(filepath.Join(dir, "preload.cjs")); got != want {
+		if got := stranger.reads(filepath.Join(dir, "preload.cjs")); got != want {
 			t.Errorf("%s: %v, want %v", dir, got, want)
 		}
 	}
