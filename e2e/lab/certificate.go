@@ -18,12 +18,18 @@ import (
 // SelfSigned writes a certificate for some names and its key, and returns a pool that trusts it.
 func SelfSigned(t testing.TB, dir string, names ...string) *x509.CertPool {
 	t.Helper()
+	return SelfSignedFor(t, 24*time.Hour, dir, names...)
+}
+
+// SelfSignedFor is SelfSigned with a lifetime.
+func SelfSignedFor(t testing.TB, lifetime time.Duration, dir string, names ...string) *x509.CertPool {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	about := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: names[0]}, DNSNames: names, IPAddresses: []net.IP{net.IPv4(192, 0, 2, 1)}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true}
+		NotAfter: time.Now().Add(lifetime), IsCA: true, BasicConstraintsValid: true}
 	der, err := x509.CreateCertificate(rand.Reader, about, about, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
