@@ -30,10 +30,8 @@ type Field struct{ Name, Value []byte }
 
 // End finds the end of the head that b begins with. line is where its last line began that was looked at, 0 at first: a head that comes in drips is not looked through
 // anew. n is the length of the head with its empty line; 0 means that it is not all there.
-func End(b []byte, line int) (n, next int, why *Refusal) { return EndWithin(b, line, MaxHead) }
-
-// EndWithin is End for a head of at most limit bytes.
-func EndWithin(b []byte, line, limit int) (n, next int, why *Refusal) {
+// A head may have limit bytes.
+func End(b []byte, line, limit int) (n, next int, why *Refusal) {
 	for {
 		i := bytes.IndexByte(b[line:], '\n')
 		if i < 0 {

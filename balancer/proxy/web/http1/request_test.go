@@ -31,7 +31,7 @@ func take(b []byte, step int) (what string, after []byte) {
 	line, n := 0, 0
 	for have := min(step, len(b)); n == 0; have = min(have+step, len(b)) {
 		var why *Refusal
-		if n, line, why = End(b[:have], line); why != nil {
+		if n, line, why = End(b[:have], line, MaxHead); why != nil {
 			return fmt.Sprint(why.Status), nil
 		}
 		if n == 0 && have == len(b) {
@@ -85,7 +85,7 @@ func FuzzRequest(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		n, _, why := End(b, 0)
+		n, _, why := End(b, 0, MaxHead)
 		if n == 0 || why != nil {
 			return
 		}
@@ -94,7 +94,7 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		out := r.Append(nil, func([]byte) bool { return false }, func(b []byte) []byte { return b })
-		m, _, why := End(out, 0)
+		m, _, why := End(out, 0, MaxHead)
 		if m != len(out) || why != nil {
 			t.Fatalf("%q becomes %q, which ends at %d: %v", b[:n], out, m, why)
 		}

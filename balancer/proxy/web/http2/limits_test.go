@@ -170,7 +170,7 @@ func FuzzServer(f *testing.F) {
 
 func afterRequest(text []byte) []byte {
 	var r http1.Request
-	n, _, why := http1.End(text, 0)
+	n, _, why := http1.End(text, 0, http1.MaxHead)
 	if why != nil || n == 0 || r.Read(text[:n]) != nil {
 		return nil
 	}
