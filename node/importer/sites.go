@@ -34,7 +34,6 @@ type route struct {
 	rules rules
 	from  directive // which says it
 	part  string    // why only some requests of the path are meant; empty = all are
-
 }
 
 // covers reports whether all paths that begin with b begin with a. A beginning is whole segments, like /api; /api* is all that begins with these letters, and =/api that path alone.
