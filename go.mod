@@ -2,6 +2,12 @@ module meshnode
 
 go 1.26.0
 
+// These suites take up to an hour each, so go test ./... leaves them out. They run when they are named.
+ignore ./e2e/long
+
+// Some packages of npm contain Go code.
+ignore node_modules
+
 require (
 	github.com/GehirnInc/crypt v0.0.0-20230320061759-8cc1b52080c5
 	github.com/PlakarKorp/go-cdc-chunkers v1.1.0

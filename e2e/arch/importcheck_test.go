@@ -12,7 +12,8 @@ func checkImports(h *house) []string {
 	used := make(map[string]bool)
 	for _, s := range h.sources {
 		rows, ok := table[s.room]
-		if !ok {
+		_, inSuite := h.files[s.room+"/suite_test.go"]
+		if !ok && !inSuite {
 			out = append(out, fmt.Sprintf("%s: the room %s is not in the table of imports", s.path, s.room))
 			continue
 		}
@@ -26,6 +27,7 @@ func checkImports(h *house) []string {
 			case has(rows, p):
 				used[s.room+" "+p] = true
 			case s.test && (p == s.room || has(testTable[""], p) || has(testTable[s.room], p)):
+			case s.test && inSuite && has(testTable[anySuite], p):
 			default:
 				out = append(out, h.at(i, "%s may not import %s", s.room, p))
 			}

@@ -503,9 +503,23 @@ var table = map[string][]uses{
 	"store/wholefile": {
 		{renameio, "replaces a file over a power cut too"},
 	},
-	"e2e":       nil, // promises on real binaries: see testTable
-	"e2e/smoke": nil, // the short ones among them
-	"e2e/arch":  nil, // reads the source, imports nothing of it
+	"e2e/smoke": nil, // the short end-to-end tests
+	"e2e/fixture": {
+		{"e2e/lab", "the binary, and the apps of the tests"},
+	},
+	"e2e/traffic": {
+		{"e2e/lab", "hosts, nodes and clients"},
+		{"e2e/bench/load", "requests that are sent once and followed one by one"},
+	},
+	"e2e/suite": {
+		{"e2e/traffic", "asks whether an app serves"},
+		{"e2e/fixture", "scripts and programs"},
+		{sysUnix, "gives a flood the lowest priority"},
+		{"e2e/lab", "hosts, nodes, clients and faults"},
+		{"node/api", "reads what the control API answers, with its own types"},
+		{"golang.org/x/net/http2", "floods of frames"},
+	},
+	"e2e/arch": nil, // reads the source, imports nothing of it
 	"e2e/lab": {
 		{"node/api", "reads what the command line answers, with its own types"},
 		{"e2e/lab/wire", "cables that delay, lose and cut"},
@@ -535,6 +549,9 @@ var table = map[string][]uses{
 	"e2e/apps/witness":    nil, // the same, which says of itself what the random test asks for
 }
 
+// anySuite stands in testTable for each folder that has a suite_test.go. Such a folder needs no row in table.
+const anySuite = "e2e/*"
+
 // testTable says what tests may import beyond their room's own rows. "" stands for every room.
 var testTable = map[string][]uses{
 	"": {
@@ -557,7 +574,10 @@ var testTable = map[string][]uses{
 	"node/importer":  {{"node/appfile", "reads what comes out"}},
 	"node/doctor":    {{"node/supervisor/cgroup", "why limits cannot be kept"}},
 	"e2e/smoke":      {{"e2e/lab", "hosts, nodes and clients"}},
-	"e2e": {
+	anySuite: {
+		{"e2e/suite", "what suites share"},
+		{"e2e/traffic", "requests and load"},
+		{"e2e/fixture", "scripts, app files and programs"},
 		{"golang.org/x/net/dns/dnsmessage", "plays a name server"},
 		{"golang.org/x/net/http2", "floods of frames, and WebSockets on streams"},
 		{"golang.org/x/net/http2/hpack", "tests write the metadata of calls"},
@@ -566,7 +586,6 @@ var testTable = map[string][]uses{
 		{raft, "says what such a server says"},
 		{"e2e/lab", "hosts, nodes, clients and faults"},
 		{"node/appfile", "which options hold a path"},
-		{"e2e/random", "many operations one after the other"},
 		{"e2e/lab/wire", "rules of bad cables"},
 		{"e2e/bench/load", "requests that are sent once and followed one by one"},
 		{"github.com/prometheus/client_golang/prometheus/testutil/promlint", "the rules for names of metrics"},
@@ -574,4 +593,4 @@ var testTable = map[string][]uses{
 }
 
 // maybe are rooms that need not exist.
-var maybe = []string{"e2e", "e2e/lab", "e2e/lab/wire"}
+var maybe = []string{"e2e/lab", "e2e/lab/wire"}

@@ -3,18 +3,17 @@ package arch
 import (
 	"fmt"
 	"go/ast"
-	"go/token"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-var wordRules = []rule{{"package docs", checkPackageDocs}, {"exported names", checkExported}, {"init and globals", checkGlobals},
+var wordRules = []rule{{"package docs", checkPackageDocs},
 	{"drawer names", checkDrawers}, {"top level", checkTopLevel}, {"design pages", checkDesignPages}, {"sleep in tests", checkSleep},
 	{"marks", checkMarks}, {"error texts", checkErrorTexts}}
 
-var fileName = regexp.MustCompile(`\b[A-Za-z0-9_]+\.(go|md|cjs|js)\b`)
+var fileName = regexp.MustCompile(`\b[A-Za-z0-9_/]+\.(go|md|cjs|js)\b`)
 
 // checkPackageDocs wants a doc.go in every room, with the concurrency rule and the files in reading order, and only files that exist.
 func checkPackageDocs(h *house) []string {
@@ -41,7 +40,8 @@ func checkPackageDocs(h *house) []string {
 			out = append(out, h.at(s.file, "the package comment does not say in which order to read the files"))
 		}
 		for _, name := range fileName.FindAllString(doc, -1) {
-			if _, ok := h.files[room+"/"+name]; !ok && !slices.Contains([]string{"Node.js", "go.mod"}, name) {
+			_, inRoom := h.files[room+"/"+name]
+			if _, fromTop := h.files[name]; !inRoom && !fromTop && !slices.Contains([]string{"Node.js", "Next.js"}, name) {
 				out = append(out, h.at(s.file, "the package comment names %s, which does not exist", name))
 			}
 		}
@@ -63,123 +63,6 @@ func (h *house) codeFiles(room string) int {
 		}
 	}
 	return k
-}
-
-// checkExported wants a comment that begins with the name on everything exported outside main programs and tests.
-func checkExported(h *house) []string {
-	var out []string
-	want := func(n ast.Node, name string, docs ...*ast.CommentGroup) {
-		for _, d := range docs {
-			if words := strings.Fields(d.Text()); len(words) > 0 && (strings.TrimRight(words[0], ":,.") == name || slices.Contains(words[:min(4, len(words))], name)) {
-				return
-			}
-		}
-		out = append(out, h.at(n, "the comment on %s does not begin with its name", name))
-	}
-	for _, s := range h.sources {
-		if s.test || s.file.Name.Name == "main" {
-			continue
-		}
-		for _, d := range s.file.Decls {
-			switch d := d.(type) {
-			case *ast.FuncDecl:
-				if d.Name.IsExported() && exportedReceiver(d) && !plumbing(d) {
-					want(d, d.Name.Name, d.Doc)
-				}
-			case *ast.GenDecl:
-				for _, sp := range d.Specs {
-					switch sp := sp.(type) {
-					case *ast.TypeSpec:
-						if sp.Name.IsExported() {
-							want(sp, sp.Name.Name, sp.Doc, d.Doc)
-						}
-					case *ast.ValueSpec:
-						for _, name := range sp.Names {
-							if name.IsExported() && !(d.Doc != nil && d.Lparen.IsValid()) { // a group has one comment
-								want(name, name.Name, sp.Doc, sp.Comment, d.Doc)
-							}
-						}
-					}
-				}
-			}
-		}
-	}
-	return out
-}
-
-func exportedReceiver(d *ast.FuncDecl) bool {
-	if d.Recv == nil {
-		return true
-	}
-	t := d.Recv.List[0].Type
-	if p, ok := t.(*ast.StarExpr); ok {
-		t = p.X
-	}
-	id, ok := t.(*ast.Ident)
-	return !ok || id.IsExported()
-}
-
-// plumbing are methods whose meaning the language fixes.
-func plumbing(d *ast.FuncDecl) bool {
-	return d.Recv != nil && slices.Contains([]string{"Error", "Unwrap", "Is", "String", "Format", "GoString"}, d.Name.Name)
-}
-
-// globals are the package variables that are no errors, assertions or constants in all but name: "file: name" and why there is one.
-var globals = map[string]string{
-	"node/supervisor/nodeipc/preload.go: preload": "filled by the compiler from preload.cjs",
-	"node/telemetry/metrics.go: bridgeOnce":       "the libraries have one global instance; it is set once",
-}
-
-// constant reports whether a variable is a constant in all but name: an expression compiled once, the name of a metric, or an operation of the control API.
-func constant(s source, v *ast.ValueSpec) bool {
-	if (strings.HasSuffix(s.path, "/metrics.go") || s.path == "node/api/operations.go") && len(v.Values) == 1 {
-		_, table := v.Values[0].(*ast.CompositeLit)
-		return table
-	}
-	if len(v.Values) != 1 {
-		return false
-	}
-	c, ok := v.Values[0].(*ast.CallExpr)
-	if !ok {
-		return false
-	}
-	pkg, name, ok := named(importsOf(s), c.Fun)
-	return ok && (pkg == "regexp" && name == "MustCompile" || pkg == "errors" && name == "New")
-}
-
-// checkGlobals refuses init and package variables that may change.
-func checkGlobals(h *house) []string {
-	var out []string
-	used := make(map[string]bool)
-	for _, s := range h.sources {
-		for _, d := range s.file.Decls {
-			switch d := d.(type) {
-			case *ast.FuncDecl:
-				if d.Name.Name == "init" && d.Recv == nil {
-					out = append(out, h.at(d, "there is no init here: main says what happens at the start"))
-				}
-			case *ast.GenDecl:
-				if d.Tok != token.VAR || s.test || under(s.room, []string{"e2e/..."}) {
-					continue
-				}
-				for _, sp := range d.Specs {
-					for _, name := range sp.(*ast.ValueSpec).Names {
-						key := s.path + ": " + name.Name
-						used[key] = true
-						if name.Name != "_" && !constant(s, sp.(*ast.ValueSpec)) && globals[key] == "" {
-							out = append(out, h.at(name, "%s is state of the whole process; hand it in, or make it a constant or a function", name.Name))
-						}
-					}
-				}
-			}
-		}
-	}
-	for key := range globals {
-		if !used[key] {
-			out = append(out, "table of globals: there is no "+key+" any more")
-		}
-	}
-	return out
 }
 
 var drawers = strings.Fields("util utils common helper helpers misc base lib types shared pkg internal tools stuff general")

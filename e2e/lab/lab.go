@@ -106,11 +106,13 @@ func (l *Lab) Spaces() bool { return l.fabric != nil }
 // App returns the absolute path of an app of the end-to-end tests.
 func App(t testing.TB, name string) string {
 	t.Helper()
-	path, err := filepath.Abs(filepath.Join(root(t), "e2e", "apps", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return Path(t, filepath.Join("e2e", "apps", name))
+}
+
+// Path returns the absolute path of a file of the repository.
+func Path(t testing.TB, name string) string {
+	t.Helper()
+	return filepath.Join(root(t), name)
 }
 
 // NeedNode skips a test where no node is installed.

@@ -23,7 +23,8 @@ func Check(t testing.TB, steps []Step, tries int) {
 		t.Logf("%d steps: %v", len(fewer), err)
 		return err != nil
 	})
-	t.Errorf("%v\n\nIt needs these %d steps of %d; to replay them, write them into a file, and: make test-random STEPS=file\n\n%s\n%s", failed, len(few), len(steps), Lines(few), said)
+	t.Errorf("%v\n\nIt needs these %d steps of %d; to replay them, write them into a file, and: "+
+		"make test-random ARGS=-steps=/path/to/file\n\n%s\n%s", failed, len(few), len(steps), Lines(few), said)
 }
 
 // Lines are steps as Parse reads them.

@@ -1,0 +1,2 @@
+// Package address tests floating addresses: who holds one, and when it moves.
+package address

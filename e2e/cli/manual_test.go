@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// elsewhere names the tests that run the commands of the manual that want more than one server with two apps.
+var elsewhere = map[string]string{
+	"bin/meshnode run deploy/examples/server.js":          "TestRunPutsItsAppOnce",
+	"meshnode run server.js":                              "TestRunPutsItsAppOnce",
+	"MESHNODE_KEY=mk1-... meshnode -join 10.0.0.1:7946":   "TestFourthServerServes",
+	"MESHNODE_TOKEN=mt1-... meshnode -join 10.0.0.1:7946": "TestServersWithoutTheKey",
+	"meshnode -join 10.0.0.1:7946":                        "TestServersWithoutTheKey",
+	"meshnode admit ABCD-EFGH-JKLM":                       "TestServersWithoutTheKey",
+	"meshnode -no-workers -join 10.0.0.1:7946":            "TestSmallThirdServer",
+	"curl http://10.0.0.2:3000/":                          "TestFourthServerServes",
+	"meshnode status -addr web-1:7946 -cert alice.pem":    "TestWhoMayDoWhat",
+	"meshnode context add prod web-1 web-2 -cert ci.pem":  "TestContextFromElsewhere",
+	"meshnode context use test":                           "TestContextFromElsewhere",
+	"meshnode startup -- -join 10.0.0.1:7946":             "TestService",
+	"meshnode set address=10.0.0.100":                     "TestAddressFollowsTheLivingServers",
+	"meshnode set acme_dns=/etc/meshnode/txt":             "TestWildcardCertificate",
+	"meshnode deploy":                                     "TestDeploy",
+	"meshnode promote api":                                "TestCanary",
+	"meshnode kill":                                       "TestMoveFromPM2",
+	"meshnode leave":                                      "TestLogsDescribeLeave",
+	"meshnode recover":                                    "TestMajorityLostForGood",
+	"meshnode recover -lost web-1,web-3":                  "TestMajorityLostForGood",
+	"meshnode -join web-2":                                "TestMajorityLostForGood",
+	"meshnode snapshot restore backup.snap":               "TestMajorityLostForGood",
+}
+
+var (
+	manualSpan    = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*meshnode [^`<]+)`")
+	manualChanges = regexp.MustCompile(`meshnode (start|stop|delete|scale|rollback)`)
+	manualNotes   = regexp.MustCompile(`\s+#.*|\s{3,}.*`)
+)
+
+// manualCommands are the command lines that a page shows, but for those of blocks that are said to be for servers of one's own.
+func manualCommands(page string) (out []string) {
+	kind, before := "", "" // before is the last line of text
+	for line := range strings.SplitSeq(page, "\n") {
+		fence, opens := strings.CutPrefix(line, "```")
+		switch {
+		case opens && kind == "":
+			kind = fence + " "
+		case opens:
+			kind = ""
+		case kind == "":
+			for _, m := range manualSpan.FindAllStringSubmatch(line, -1) {
+				out = append(out, m[1])
+			}
+			before = cmp.Or(line, before)
+		case strings.HasPrefix(before, "As root on every server"), strings.HasPrefix(line, "#"):
+		case kind == "sh " || strings.HasPrefix(line, "meshnode "):
+			out = append(out, manualNotes.ReplaceAllString(line, ""))
+		}
+	}
+	return out
+}
+
+// Every command that the manual shows works as it stands there, on a server that runs two apps.
+func TestManualCommands(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands := make(map[string]string) // and the pages that show them
+	for _, page := range append(pages, "../../README.md") {
+		if slices.Contains(suite.ServicePages, filepath.Base(page)) {
+			continue // TestServiceExamples runs them
+		}
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range manualCommands(string(text)) {
+			commands[c] = page
+		}
+	}
+	tests := sources(t)
+	for c, name := range elsewhere {
+		if commands[c] == "" || !strings.Contains(tests, "func "+name+"(") {
+			t.Errorf("%q is not in the manual any more, or there is no %s", c, name)
+		}
+		delete(commands, c)
+	}
+	l := lab.New(t, 1)
+	n := l.Cluster()[0]
+	dir, bin := t.TempDir(), t.TempDir()
+	if err := os.Symlink(lab.Binary(t), filepath.Join(bin, "meshnode")); err != nil {
+		t.Fatal(err)
+	}
+	app, err := os.ReadFile(lab.App(t, "plain.js"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"server.js": string(app), "api.js": strings.ReplaceAll(string(app), "3000", "3001"), "consumer.js": "setInterval(() => {}, 1000)", "report.js": "",
+		"nginx.conf":               "http { server { server_name shop.test; location / { proxy_pass http://127.0.0.1:3000; } } }\n",
+		"dist/index.html":          "home",
+		"shop/ecosystem.config.js": "module.exports = { apps: [{ script: '../server.js', env_production: { PORT: 3002 } }] }"} {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o755)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lab.SelfSigned(t, dir, "shop.test")
+	for from, to := range map[string]string{"cert.pem": "fullchain.pem", "key.pem": "privkey.pem"} {
+		if err := os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	top, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Names are of this server, targets of make are only looked up, what follows a log is ended, and some need something to be there.
+	here := strings.NewReplacer("/etc/nginx", "nginx.conf", "web-2", "h1", "make ", "make -n -C "+top+" ", "meshnode logs -f", "timeout --preserve-status -s INT 2 meshnode logs -f", " ...", " server.js",
+		"meshnode start ecosystem", "cd shop && meshnode start ecosystem", "meshnode rollback", "meshnode reload api && meshnode rollback")
+	run := func(line string) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		sh := exec.CommandContext(ctx, "sh", "-c", line)
+		sh.Dir = dir
+		sh.Env = append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir, "PATH="+bin+":"+os.Getenv("PATH"))
+		return sh.CombinedOutput()
+	}
+	fresh := false
+	for _, c := range slices.Sorted(maps.Keys(commands)) {
+		if !fresh {
+			if out, err := run("meshnode start -n api -i 1 api.js && meshnode start -i 1 server.js"); err != nil {
+				t.Fatalf("%v\n%s", err, out)
+			}
+		}
+		fresh = !manualChanges.MatchString(c)
+		if strings.Contains(c, "meshnode start") {
+			n.Must("delete", "all")
+		}
+		out, err := run(here.Replace(c))
+		t.Logf("%s\n%s", c, out)
+		if err != nil {
+			t.Errorf("%s: %s: %v\n%s", commands[c], c, err, out)
+		}
+		if !fresh {
+			n.Run("delete", "all")
+		}
+	}
+}
+
+// sources are all tests of this folder.
+func sources(t *testing.T) string {
+	t.Helper()
+	names, err := filepath.Glob("*_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all strings.Builder
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.Write(text)
+	}
+	return all.String()
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"bytes"
+	"io"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+)
+
+// deprecated is what the help of a series says that has a successor.
+var deprecated = regexp.MustCompile(`(?m)^# HELP (\S+) Deprecated: use (\S+)\.$`)
+
+// Every series of /metrics has a name by the rules of Prometheus, or is an old one that names its successor, which is there.
+func TestNamesOfMetrics(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 2)
+	nodes := l.Cluster("-http", "0.0.0.0:7947")
+	nodes[0].Must("start", "-n", "any", "-i", "1", "-mode", "port", "-port", "8080", fixture.GoProgram(t))
+	for _, n := range nodes {
+		var text []byte
+		lab.Eventually(t, 20*time.Second, func() error { // raft measures its log every ten seconds
+			res, err := l.Client(true).Get("http://" + n.IP + ":7947/metrics")
+			if err != nil {
+				return err
+			}
+			defer res.Body.Close()
+			text, err = io.ReadAll(res.Body)
+			return err
+		})
+		successor := make(map[string]string)
+		for _, m := range deprecated.FindAllSubmatch(text, -1) {
+			successor[string(m[1])] = string(m[2])
+			if !bytes.Contains(text, []byte("\n# TYPE "+string(m[2])+" ")) {
+				t.Errorf("%s names %s, which is not there", m[1], m[2])
+			}
+		}
+		problems, err := promlint.New(bytes.NewReader(text)).Lint()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range problems {
+			if successor[p.Metric] == "" {
+				t.Errorf("%s: %s: %s", n.Name, p.Metric, p.Text)
+			}
+		}
+		all := bytes.Count(text, []byte("\n# TYPE "))
+		t.Logf("%s: %d names, %d of them old ones with a successor", n.Name, all, len(successor))
+		for _, old := range []string{"meshnode_raft_rpc_appendEntries", "meshnode_supervisor_starts", "meshnode_store_apply", "meshnode_runtime_total_gc_runs"} {
+			if successor[old] == "" && bytes.Contains(text, []byte("# TYPE "+old+" ")) {
+				t.Errorf("%s has no successor", old)
+			}
+		}
+		for _, name := range []string{"meshnode_supervisor_starts", "meshnode_supervisor_starts_total", "meshnode_runtime_gc_pause_seconds"} {
+			if !bytes.Contains(text, []byte("\n# TYPE "+name+" ")) {
+				t.Errorf("%s: no %s", n.Name, name)
+			}
+		}
+	}
+}

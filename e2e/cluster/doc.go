@@ -1,0 +1,2 @@
+// Package cluster tests how servers join, vote and leave.
+package cluster

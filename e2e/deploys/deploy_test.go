@@ -1,0 +1,138 @@
+package deploys
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+	"meshnode/e2e/traffic"
+	"meshnode/node/api"
+)
+
+// TestDeploy brings a project to three servers and to one that joins when the folder is gone, replaces it, refuses what does not start, and goes back, files included.
+func TestDeploy(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	nodes := l.Cluster()
+	c := l.Client(true)
+	s := suite.NewShop(t, nodes[0])
+	first := s.Deploy(0, "-i", "1", "-shared", "uploads")
+	if !strings.Contains(first.Out, "shop: release 1 runs, 3 of 3 workers ready") {
+		t.Errorf("%s%s", first.Out, first.Err)
+	}
+	s.Serves(c, "1", nodes...)
+	wrote, err := lab.Get(c, nodes[1].URL(3000, "/write"))
+	if err != nil || wrote.Version != "1 1 2" {
+		t.Errorf("after something was written: %+v, %v", wrote, err)
+	}
+
+	load := suite.LoadOn(t, 200, l, nodes)
+	s.Version("2")
+	s.Deploy(0)
+	if r := s.Deploy(0); !strings.Contains(r.Out, "unchanged") {
+		t.Errorf("deployed again: %s%s", r.Out, r.Err)
+	}
+	s.Version("3")
+	s.Write("server.js", "throw new Error('no settings')")
+	if r := s.Deploy(2); !strings.Contains(r.Err, "release 3 is refused, release 2 goes on") {
+		t.Errorf("a release that does not start: %s%s", r.Out, r.Err)
+	}
+	if err := os.RemoveAll(s.Dir); err != nil {
+		t.Fatal(err)
+	}
+	s.Serves(c, "2", nodes...)
+	nodes[2].Must("rollback", "shop", "1")
+	suite.Lost(t, "deployed, refused, rolled back", load)
+	s.Serves(c, "1", nodes...)
+	lab.Eventually(t, 20*time.Second, func() error { // each server has its own
+		a, err := lab.Get(c, nodes[1].URL(3000, "/"))
+		if err == nil && (a.Node != wrote.Node || a.Version != "1 1 2") {
+			err = fmt.Errorf("%s, which wrote into a shared folder, or another one answers: %+v", wrote.Node, a)
+		}
+		return err
+	})
+
+	begun := time.Now()
+	fourth := l.AddHost().Start("-join", nodes[0].IP)
+	lab.Eventually(t, 20*time.Second, func() error {
+		ws, err := fourth.Workers()
+		if err == nil && !runsOn(ws, fourth.Name) {
+			err = fmt.Errorf("no worker is ready there: %+v", ws)
+		}
+		return err
+	})
+	t.Logf("a fourth server had its own worker after %s", time.Since(begun).Round(time.Millisecond))
+	s.Serves(c, "1", fourth)
+}
+
+func runsOn(ws []api.WorkerStatus, node string) bool {
+	for _, w := range ws {
+		if w.Node == node && w.Status == "ready" {
+			return true
+		}
+	}
+	return false
+}
+
+// TestCanary has one server run a release while the others wait, for promote or for its end.
+func TestCanary(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	nodes := l.Cluster()
+	c := l.Client(true)
+	s := suite.NewShop(t, nodes[0])
+	s.Deploy(0, "-i", "1")
+	s.Version("2")
+	if r := s.Deploy(0, "-canary", "1"); !strings.Contains(r.Out, "release 2 runs on h") ||
+		!strings.Contains(r.Out, "meshnode promote shop") {
+		t.Errorf("%s%s", r.Out, r.Err)
+	}
+	by, err := suite.Versions(nodes[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	on := 0
+	for _, releases := range by {
+		on += releases[2]
+	}
+	if on != 1 {
+		t.Errorf("%d servers run the release, want 1: %v", on, by)
+	}
+	if out := nodes[1].Must("releases", "shop").Out; !strings.Contains(out, "waits for promote") {
+		t.Errorf("%s", out)
+	}
+	nodes[1].Must("promote", "shop")
+	s.Serves(c, "2", nodes...)
+
+	s.Version("3")
+	s.Deploy(0, "-canary", "20%")
+	got := map[string]int{}
+	for i := range 300 {
+		v, err := traffic.GetText(c, nodes[i%3].URL(3000, "/"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got[v[:1]]++
+	}
+	if got["3"] < 30 || got["3"] > 90 {
+		t.Errorf("of 300 connections a fifth was to have the new release: %v", got)
+	}
+	nodes[1].Must("rollback", "shop")
+	s.Serves(c, "2", nodes...)
+
+	s.Version("falls")
+	s.Deploy(0, "-canary", "1")
+	lab.Eventually(t, 20*time.Second, func() error { // it falls later
+		if out := nodes[1].Must("releases", "shop").Out; !strings.Contains(out, "refused on h") {
+			return fmt.Errorf("it is not refused:\n%s", out)
+		}
+		return nil
+	})
+	s.Serves(c, "2", nodes...)
+}

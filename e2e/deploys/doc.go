@@ -1,0 +1,2 @@
+// Package deploys tests deploys, reloads and rollbacks, and the data that they must keep.
+package deploys

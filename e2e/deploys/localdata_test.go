@@ -1,0 +1,42 @@
+package deploys
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+const hoarder = `const fs = require('fs');
+fs.copyFileSync('seed.db', 'shop.db');
+fs.writeFileSync('uploads/photo', '');
+require('http').createServer().listen(3000);`
+
+func TestLocalDataIsReported(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	n, dir := lab.New(t, 2).Cluster()[0], t.TempDir()
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "uploads"), 0o700),
+		os.WriteFile(filepath.Join(dir, "server.js"), []byte(hoarder), 0o600),
+		os.WriteFile(filepath.Join(dir, "seed.db"), []byte("SQLite format 3\x00"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	deploy := func(flags string) {
+		if r := n.RunIn(dir, lab.Binary(t), strings.Fields("deploy -settle 0s -n shop server.js "+flags)...); r.Code != 0 {
+			t.Fatal(r.Err)
+		}
+	}
+	deploy("-i 1 -shared uploads -on-node h1")
+	if out := n.Must("describe", "shop").Out; strings.Contains(out, "but keeps") {
+		t.Errorf("an app on one server is reported:\n%s", out)
+	}
+	deploy("-on-node h1,h2")
+	for _, want := range []string{"shop runs on 2 servers, but keeps SQLite data that only h1 has: shop.db\n", "uploads that only h2 has: uploads/\n"} {
+		suite.AwaitOutput(t, n, want, "describe", "shop")
+		suite.AwaitOutput(t, n, want, "doctor")
+	}
+}

@@ -1,0 +1,188 @@
+package deploys
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// reload goes over one server at a time: at no moment two of them run workers of both releases, and the leader comes last.
+func TestReloadGoesNodeByNode(t *testing.T) {
+	lab.Beside(t)
+	l, nodes, _ := suite.Rolling(t)
+	load := suite.LoadOn(t, 300, l, nodes)
+	for release := uint64(2); ; release++ {
+		leader, others := suite.LeaderOf(t, nodes)
+		seen := turns(t, nodes, release)
+		if now, _ := suite.LeaderOf(t, nodes); now != leader && release < 6 {
+			t.Logf("the leader was %s and is %s, as happens on a busy machine: once more", leader.Name, now.Name)
+			continue
+		}
+		if want := []string{others[0].Name, others[1].Name, leader.Name}; !slices.Equal(seen, want) {
+			t.Errorf("turns %v, want %v", seen, want)
+		}
+		break
+	}
+	suite.Lost(t, "reload, one node at a time", load)
+}
+
+// turns reloads the app, and returns the servers in the order in which they had workers of the new release.
+func turns(t *testing.T, nodes []*lab.Node, release uint64) (seen []string) {
+	t.Helper()
+	ended := make(chan lab.Result, 1)
+	go func() { ended <- nodes[1].Run("reload", "web") }()
+	var result *lab.Result
+	for result == nil {
+		select {
+		case r := <-ended:
+			result = &r
+		default:
+		}
+		by, err := suite.Versions(nodes[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		var mixed []string
+		for node, releases := range by {
+			if len(releases) > 1 {
+				mixed = append(mixed, node)
+			}
+			if releases[release] > 0 && !slices.Contains(seen, node) {
+				seen = append(seen, node)
+			}
+		}
+		if len(mixed) > 1 {
+			t.Errorf("both releases run on %v: %v", mixed, by)
+		}
+	}
+	if want := fmt.Sprintf("release %d runs, 6 of 6 workers ready on 3 nodes", release); result.Code != 0 || !strings.Contains(result.Out, want) {
+		t.Errorf("reload: exit %d\n%s%s", result.Code, result.Out, result.Err)
+	}
+	return seen
+}
+
+// While one release is being rolled out, another is refused with a line that says what to do; scale works, and rollback takes it back.
+func TestTwoReloadsAtOnce(t *testing.T) {
+	lab.Beside(t)
+	l, nodes, release := suite.Rolling(t)
+	load := suite.LoadOn(t, 200, l, nodes)
+	nodes[0].Must("start", append(release("V=2", "START_MS=4000"), "-detach")...)
+	r := nodes[1].Run("reload", "web")
+	if r.Code != 2 || !strings.Contains(r.Err, "release 2 of web is still being rolled out") || !strings.Contains(r.Err, "meshnode rollback web") {
+		t.Errorf("a second reload: exit %d\n%s", r.Code, r.Err)
+	}
+	if r := nodes[1].Must("status"); !strings.Contains(r.Out, "web: release 1 -> 2, ") {
+		t.Errorf("status:\n%s", r.Out)
+	}
+	nodes[2].Must("scale", "web", "1")
+	nodes[2].Must("rollback", "web")
+	suite.All(t, nodes[1], 1, 3)
+	suite.Lost(t, "a release taken back", load)
+	if r := nodes[1].Must("releases", "web"); !strings.Contains(r.Out, "taken back") {
+		t.Errorf("releases:\n%s", r.Out)
+	}
+	nodes[1].Must("reload", "web")
+	suite.All(t, nodes[1], 3, 3)
+}
+
+// An app that cannot run twice has its gap on one server at a time, and the others serve meanwhile.
+func TestStopFirstAppIsServedByTheOthers(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	nodes := l.Cluster()
+	nodes[0].Must("start", "-n", "web", "-i", "1", "-order", "stop-first", "-env", "START_MS=700", lab.App(t, "rolling.js"))
+	load := suite.LoadOn(t, 200, l, nodes)
+	nodes[1].Must("reload", "web")
+	suite.All(t, nodes[0], 2, 3)
+	suite.Lost(t, "reload of a stop-first app with one worker a server", load)
+}
+
+// A release that never listens is refused on the first server, after its time; the others have never changed.
+func TestReleaseThatNeverListens(t *testing.T) {
+	lab.Beside(t)
+	l, nodes, release := suite.Rolling(t)
+	_, others := suite.LeaderOf(t, nodes)
+	before := suite.Pids(t, nodes[0])
+	load := suite.LoadOn(t, 200, l, nodes)
+	r := nodes[0].Run("start", append(release("V=2", "START_MS=60000"), "-listen-timeout", "2s")...)
+	if r.Code != 2 || !strings.Contains(r.Err, "release 2 is refused, release 1 goes on everywhere ("+others[0].Name+": ") {
+		t.Errorf("a release that never listens: exit %d\n%s", r.Code, r.Err)
+	}
+	t.Log(r.Err)
+	if after := suite.Pids(t, nodes[0]); !maps.Equal(before, after) {
+		t.Errorf("the workers were %v and are %v", before, after)
+	}
+	suite.Lost(t, "a release that never listens", load)
+}
+
+// The node whose turn it is may die: the rollout goes on without it, and it has the release when it is back.
+func TestNodeThatDiesInItsTurn(t *testing.T) {
+	lab.Beside(t)
+	l, nodes, release := suite.Rolling(t)
+	leader, others := suite.LeaderOf(t, nodes)
+	load := suite.LoadOn(t, 200, l, []*lab.Node{leader, others[1]})
+	ended := make(chan lab.Result, 1)
+	go func() { ended <- leader.Run("start", release("V=2", "START_MS=700")...) }()
+	lab.Eventually(t, 20*time.Second, func() error {
+		s, err := leader.Status()
+		if err == nil && (s.Apps[0].Rollout == nil || s.Apps[0].Rollout.Node != others[0].Name) {
+			err = fmt.Errorf("it is not the turn of %s: %+v", others[0].Name, s.Apps[0].Rollout)
+		}
+		return err
+	})
+	most := suite.CountUnderWay(load)
+	others[0].Kill()
+	if r := <-ended; r.Code != 0 {
+		t.Errorf("exit %d\n%s%s", r.Code, r.Out, r.Err)
+	}
+	suite.LostAtMost(t, most, "the node whose turn it is killed", load)
+	others[0].Restart()
+	suite.All(t, leader, 2, 6)
+}
+
+// Where nobody serves there is nothing to keep: a first release that fails exits with 1, and what mends it goes to all servers at once. A server that
+// joins in the middle of a rollout runs the old release until its turn.
+func TestFirstReleaseThatFailsAndServerThatJoins(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	nodes := l.Cluster()
+	script := []string{"-n", "web", "-i", "1", "-replace", lab.App(t, "rolling.js")}
+	if r := nodes[0].Run("start", append([]string{"-env", "BREAK_ON=all"}, script...)...); r.Code != 1 || !strings.Contains(r.Err, "web: does not run") {
+		t.Errorf("a first release that fails: exit %d\n%s", r.Code, r.Err)
+	}
+	r := nodes[1].Must("start", append([]string{"-env", "V=2", "-env", "BREAK_ON-"}, script...)...)
+	if strings.Contains(r.Err, "turn") || !strings.Contains(r.Out, "release 2 runs, 3 of 3 workers ready on 3 nodes") {
+		t.Errorf("what mends it:\n%s%s", r.Out, r.Err)
+	}
+	if r := nodes[2].Run("rollback", "web"); r.Code != 2 || !strings.Contains(r.Err, "no former release that served") {
+		t.Errorf("rollback to what never served: exit %d\n%s", r.Code, r.Err)
+	}
+	nodes[0].Must("start", append([]string{"-env", "V=3", "-env", "START_MS=1500", "-detach"}, script...)...)
+	joining := l.AddHost().Start("-join", nodes[0].IP+":7946")
+	first := uint64(0)
+	lab.Eventually(t, 30*time.Second, func() error {
+		by, err := suite.Versions(nodes[0])
+		if err != nil {
+			return err
+		}
+		for release := range by[joining.Name] {
+			if first == 0 {
+				first = release
+			}
+		}
+		if by[joining.Name][3] == 0 {
+			err = fmt.Errorf("%s has no worker of release 3: %v", joining.Name, by)
+		}
+		return err
+	})
+	t.Logf("the first release on the server that joined: %d", first)
+	suite.All(t, nodes[0], 3, 4)
+}

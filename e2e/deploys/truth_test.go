@@ -1,0 +1,181 @@
+package deploys
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// release is a project of three programs: a migration, what needs it, and a job of the night. Each notes that it ran.
+type release struct {
+	dir, notes string
+}
+
+func (r release) write(t *testing.T, version string, migrates bool) {
+	t.Helper()
+	end := 0
+	if !migrates {
+		end = 1
+	}
+	for name, text := range map[string]string{
+		"migrate.js": fmt.Sprintf("require('fs').appendFileSync('%s/migrate', 'v%s '); setTimeout(() => process.exit(%d), 200)", r.notes, version, end),
+		"web.js":     fmt.Sprintf("require('http').createServer((q, s) => s.end(JSON.stringify({ version: '%s' }))).listen(3000)", version),
+		"nightly.js": fmt.Sprintf("require('fs').appendFileSync('%s/nightly', 'v%s ')", r.notes, version),
+		"ecosystem.config.js": `module.exports = { apps: [
+  { name: 'migrate', script: 'migrate.js', total: 1, autorestart: false },
+  { name: 'web', script: 'web.js' },
+  { name: 'nightly', script: 'nightly.js', total: 1, autorestart: false, cron_restart: '0 0 1 1 *' },
+] }`,
+	} {
+		if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (r release) ran(t *testing.T, what string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(r.notes, what))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Fields(string(text))
+}
+
+// A deploy says by its exit code what has come of it: a migration that fails leaves the app behind it as it is, a job of the night is not run by it, and workers that end seconds
+// after they were ready are a failure, at the first attempt and at the next.
+func TestDeploysTellWhatComesOfThem(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 1)
+	n := l.Cluster()[0]
+	r := release{t.TempDir(), t.TempDir()}
+	for _, step := range []struct {
+		version  string
+		migrates bool
+		serves   string
+		ran      []string
+	}{
+		{"1", true, "1", []string{"v1"}},
+		{"2", false, "1", []string{"v1", "v2"}},
+		{"3", true, "3", []string{"v1", "v2", "v3"}},
+	} {
+		r.write(t, step.version, step.migrates)
+		got := n.Run("deploy", r.dir)
+		if (got.Code == 0) != step.migrates {
+			t.Errorf("version %s: exit code %d\n%s%s", step.version, got.Code, got.Out, got.Err)
+		}
+		if a, err := lab.Get(l.Client(true), n.URL(3000, "/")); err != nil || a.Version != step.serves {
+			t.Errorf("after version %s: %+v, %v", step.version, a, err)
+		}
+		if ran := r.ran(t, "migrate"); !slices.Equal(ran, step.ran) {
+			t.Errorf("after version %s the migrations that ran are %v", step.version, ran)
+		}
+		if ran := r.ran(t, "nightly"); !slices.Equal(ran, []string{"v1"}) {
+			t.Errorf("after version %s the jobs that ran are %v", step.version, ran)
+		}
+	}
+	fragile := filepath.Join(r.dir, "fragile.js")
+	if err := os.WriteFile(fragile, []byte("require('http').createServer().listen(3001); setTimeout(() => { throw new Error('no database') }, 1500)"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.Run("start", "-settle", "4s", "-n", "fragile", "-i", "1", fragile); got.Code == 0 || !strings.Contains(got.Err, "no database") {
+		t.Errorf("a worker that ends after 1.5 s: exit code %d\n%s%s", got.Code, got.Out, got.Err)
+	}
+}
+
+// After a migration has failed, the cluster returns to the former release. The former migration must not run again:
+// it would meet a database that the failed one has changed.
+func TestFormerMigrationDoesNotRunAgain(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	n := lab.New(t, 1).Cluster()[0]
+	r := release{t.TempDir(), t.TempDir()}
+	for i, migrates := range []bool{true, false, false, true} {
+		r.write(t, strconv.Itoa(i+1), migrates)
+		file := "module.exports = { apps: [{ name: 'migrate', script: 'migrate.js', instances: 1, autorestart: false }, { name: 'web', script: 'web.js', instances: 1 }] }"
+		if err := os.WriteFile(filepath.Join(r.dir, "ecosystem.config.js"), []byte(file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := n.Run("deploy", r.dir); (got.Code == 0) != migrates {
+			t.Fatalf("version %d: exit code %d\n%s%s", i+1, got.Code, got.Out, got.Err)
+		}
+	}
+	if ran := r.ran(t, "migrate"); !slices.Equal(ran, []string{"v1", "v2", "v3", "v4"}) {
+		t.Errorf("the migrations that ran are %v", ran)
+	}
+}
+
+// The same holds if the node's process, or the whole server, restarts while the new migration runs.
+func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	n := lab.New(t, 1).Cluster()[0]
+	for app, c := range map[string]struct {
+		count   string
+		restart func()
+	}{
+		"each": {"-i=1", func() { n.Must("upgrade", fixture.Another(t, "meshnode-next")) }},
+		"once": {"-total=1", func() { n.Kill(); n.Restart() }},
+	} {
+		r := release{notes: t.TempDir()}
+		start := func(script string, flags ...string) {
+			n.Must("start", append(flags, "-replace", "-n", app, "-cwd", r.notes, c.count, "-no-autorestart", script)...)
+		}
+		start("echo v1 >> runs")
+		if app == "once" {
+			suite.AwaitOutput(t, n, `"ran"`, "describe", "-json", app)
+		}
+		start("echo v2 | tee -a runs; until [ -e fail ]; do sleep 0.05; done; exit 1", "-detach", "-wait-ready", "-listen-timeout=5m")
+		suite.AwaitOutput(t, n, "v2", "logs", "-nostream", app)
+		c.restart()
+		n.Voters(time.Minute, 1, 1)
+		if err := os.WriteFile(filepath.Join(r.notes, "fail"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		lab.Eventually(t, time.Minute, func() error {
+			all, _ := n.Workers()
+			for _, w := range all {
+				if w.App == app && w.Release == 1 && w.Status == "stopped" {
+					return nil
+				}
+			}
+			return fmt.Errorf("%s is not back at its first release: %+v", app, all)
+		})
+		if ran := r.ran(t, "runs"); slices.Contains(ran[1:], "v1") {
+			t.Errorf("%s: the migrations that ran are %v", app, ran)
+		}
+	}
+}
+
+// A former release is back on all servers at once, and not on one after the other.
+func TestRollbackIsEverywhereAtOnce(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	nodes := l.Cluster()
+	nodes[0].Must("start", "-n", "web", "-i", "1", "-watch-time", "3s", "-env", "APP_VERSION=good", lab.App(t, "plain.js"))
+	nodes[0].Must("start", "-n", "web", "-replace", "-env", "APP_VERSION=bad", lab.App(t, "plain.js"))
+	begun := time.Now()
+	nodes[1].Must("rollback", "web")
+	took := time.Since(begun)
+	for _, n := range nodes {
+		if a, err := lab.Get(l.Client(true), n.URL(3000, "/")); err != nil || a.Version != "good" {
+			t.Errorf("%s: %+v, %v", n.Name, a, err)
+		}
+	}
+	r := nodes[0].Must("releases", "web", "-json")
+	t.Logf("the former release was back after %s, where each worker is watched for 3 s\n%s", took.Round(100*time.Millisecond), r.Out)
+	if took >= 9*time.Second {
+		t.Errorf("%s: one server after the other", took)
+	}
+}

@@ -1,0 +1,108 @@
+package faults
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// startAuthority starts a CA on a host that finds each site at one of the servers, and returns the file with the certificate of the CA's own server.
+func startAuthority(t *testing.T, h *lab.Host, sites map[string]string) (*suite.Authority, string) {
+	t.Helper()
+	return suite.StartAuthority(t, h, sites, 90*24*time.Hour)
+}
+
+// servesSite reports whether a server answers the clients of a site by TLS with a certificate for it.
+func servesSite(l *lab.Lab, h *lab.Host, site string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	raw, err := l.DialContext(ctx, "tcp", h.IP+":443")
+	if err != nil {
+		return err
+	}
+	defer raw.Close()
+	c := tls.Client(raw, &tls.Config{ServerName: site, InsecureSkipVerify: true}) // the CA's root is made anew with each start
+	if err := c.HandshakeContext(ctx); err != nil {
+		return err
+	}
+	return c.ConnectionState().PeerCertificates[0].VerifyHostname(site)
+}
+
+// TestCertificatesByACME has three servers get a certificate for each of three sites from a CA that asks each site at another server, while the leader is killed in
+// the middle of an order. A fourth one serves them a moment after it has joined.
+func TestCertificatesByACME(t *testing.T) {
+	suite.Covers(t, 47)
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 4)
+	if !l.Spaces() {
+		t.Skip("needs network namespaces")
+	}
+	sites := make(map[string]string)
+	var flags []string
+	for i := range 3 {
+		site := fmt.Sprintf("site%d.example.com", i+1)
+		sites[site] = l.Host(i + 1).IP
+		flags = append(flags, "-host", site)
+	}
+	ca, root := startAuthority(t, l.Host(4), sites)
+	var nodes []*lab.Node
+	for i := range 3 {
+		n := l.Host(i+1).Prepare("-join", l.Host(1).IP)
+		n.Env = []string{"SSL_CERT_FILE=" + root}
+		n.Restart()
+		nodes = append(nodes, n)
+	}
+	nodes[0].Voters(30*time.Second, 3, 3)
+	nodes[0].Must("set", "acme_ca=https://"+l.Host(4).Name+":14000/dir")
+	nodes[0].Must("start", append([]string{"-n", "sites", "-i", "1"}, append(flags, lab.App(t, "plain.js"))...)...)
+	lab.Eventually(t, 30*time.Second, func() error { return suite.AtLeast(ca.Said("Added order"), 1) })
+	leader, others := suite.LeaderOf(t, nodes)
+	leader.Kill()
+	leader.Restart() // the CA asks one of the sites there
+	begun := time.Now()
+	lab.Eventually(t, 2*time.Minute, func() error {
+		for site := range sites {
+			for _, n := range others {
+				if err := servesSite(l, n.Host, site); err != nil {
+					return fmt.Errorf("%s at %s: %w", site, n.Name, err)
+				}
+			}
+		}
+		return nil
+	})
+	orders, issued := ca.Said("Added order"), ca.Said("Issued certificate")
+	suite.Measured(t, 47, "%d certificates for 3 sites, the last %.0f s after the kill", issued, time.Since(begun).Seconds())
+	if issued != 3 || orders > 2*len(sites) { // this CA makes another order of one that was broken off; Let's Encrypt gives that one again
+		t.Errorf("%d orders, %d certificates\n%s", orders, issued, ca.Text.String())
+	}
+
+	h := l.AddHost()
+	n := h.Prepare("-join", others[0].IP)
+	n.Env = []string{"SSL_CERT_FILE=" + root}
+	n.Restart()
+	lab.Eventually(t, 20*time.Second, func() error {
+		s, err := others[0].Status()
+		if err != nil {
+			return err
+		}
+		for _, m := range s.Members {
+			if m.Node == h.Name {
+				return nil
+			}
+		}
+		return fmt.Errorf("%s is no member", h.Name)
+	})
+	begun = time.Now()
+	lab.Eventually(t, 20*time.Second, func() error { return servesSite(l, h, "site1.example.com") })
+	t.Logf("a fourth server serves a certificate %s after it has joined", time.Since(begun).Round(time.Millisecond))
+	if out := n.Output(); strings.Contains(out, "PRIVATE KEY") {
+		t.Errorf("a key is in the log: %s", out)
+	}
+}

@@ -1,0 +1,2 @@
+// Package imports tests imported NGINX configurations against a running NGINX.
+package imports

@@ -1,0 +1,11 @@
+package cloud
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"meshnode/e2e/suite"
+)
+
+func TestMain(m *testing.M) { os.Exit(suite.MainLong(m, 8*time.Minute)) }

@@ -1,0 +1,153 @@
+package cloud
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// zone is a name server for shop.test. Each file NAME=VALUE in its folder is a TXT record.
+type zone struct{ dir string }
+
+// propagation is the age from which the name server has a record.
+const propagation = 8 * time.Second
+
+func (z zone) records() []string {
+	files, _ := filepath.Glob(filepath.Join(z.dir, "*=*"))
+	return files
+}
+
+func (z zone) answers(q dnsmessage.Question, self net.IP) (out []dnsmessage.ResourceBody) {
+	server := dnsmessage.MustNewName("ns.shop.test.")
+	switch name := strings.TrimSuffix(q.Name.String(), "."); {
+	case name == "shop.test" && q.Type == dnsmessage.TypeSOA:
+		out = append(out, &dnsmessage.SOAResource{NS: server, MBox: server})
+	case name == "shop.test" && q.Type == dnsmessage.TypeNS:
+		out = append(out, &dnsmessage.NSResource{NS: server})
+	case name == "ns.shop.test" && q.Type == dnsmessage.TypeA:
+		out = append(out, &dnsmessage.AResource{A: [4]byte(self.To4())})
+	case q.Type == dnsmessage.TypeTXT:
+		for _, file := range z.records() {
+			value, ok := strings.CutPrefix(filepath.Base(file), name+"=")
+			if info, err := os.Stat(file); ok && err == nil && time.Since(info.ModTime()) > propagation {
+				out = append(out, &dnsmessage.TXTResource{TXT: []string{value}})
+			}
+		}
+	}
+	return out
+}
+
+func startZone(t *testing.T, l *lab.Lab) zone {
+	t.Helper()
+	z := zone{t.TempDir()}
+	var c net.PacketConn
+	if err := l.Inside(func() (err error) { c, err = net.ListenPacket("udp", l.ClientIP()+":53"); return err }); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	go func() {
+		for b := make([]byte, 1500); ; {
+			n, from, err := c.ReadFrom(b)
+			if err != nil {
+				return
+			}
+			var m dnsmessage.Message
+			if m.Unpack(b[:n]) != nil || len(m.Questions) != 1 {
+				continue
+			}
+			m.Response, m.Authoritative, m.RecursionAvailable, m.Additionals = true, true, true, nil
+			header := dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET}
+			for _, body := range z.answers(m.Questions[0], net.ParseIP(l.ClientIP())) {
+				m.Answers = append(m.Answers, dnsmessage.Resource{Header: header, Body: body})
+			}
+			if reply, err := m.Pack(); err == nil {
+				_, _ = c.WriteTo(reply, from) // the client asks again
+			}
+		}
+	}()
+	return z
+}
+
+// wildcardServed waits until the servers have a wildcard certificate that ends after the given time, and returns its end.
+func wildcardServed(s *suite.Segment, nodes []*lab.Node, after time.Time) (end time.Time) {
+	s.T.Helper()
+	for _, n := range nodes {
+		lab.Eventually(s.T, 3*time.Minute, func() error {
+			raw, err := s.Dial(n.IP+":443", time.Now().Add(time.Second))
+			if err != nil {
+				return err
+			}
+			defer raw.Close()
+			c := tls.Client(raw, &tls.Config{ServerName: "any.shop.test", InsecureSkipVerify: true}) // the CA's root is new
+			if err := c.HandshakeContext(s.T.Context()); err != nil {
+				return err
+			}
+			leaf := c.ConnectionState().PeerCertificates[0]
+			if end = leaf.NotAfter; !end.After(after) || !slices.Equal(leaf.DNSNames, []string{"*.shop.test"}) {
+				return fmt.Errorf("%s serves %v until %s", n.Name, leaf.DNSNames, end)
+			}
+			return nil
+		})
+	}
+	return end
+}
+
+// A wildcard certificate is issued through the hook and renewed. The leader is killed between the two, and the next
+// leader in the middle of the second renewal.
+func TestWildcardCertificate(t *testing.T) {
+	beginCloudTest(t)
+	s := suite.NewEmptySegment(t, 4)
+	z := startZone(t, s.Lab)
+	s.Host(4).NameServer(s.ClientIP())
+	ca, root := suite.StartAuthority(t, s.Host(4), nil, time.Minute)
+	for i := range 3 {
+		n := s.Host(i+1).Prepare("-join", s.Host(1).IP)
+		n.NameServer(s.ClientIP())
+		n.Env = []string{"SSL_CERT_FILE=" + root}
+		n.Restart()
+		s.Nodes = append(s.Nodes, n)
+	}
+	first, hook := s.Nodes[0], filepath.Join(t.TempDir(), "txt")
+	first.Voters(time.Minute, 3, 3)
+	first.Must("set", "acme_ca=https://h4:14000/dir")
+	first.Must("start", "-n", "shop", "-i", "1", "-host", "*.shop.test", lab.App(t, "plain.js"))
+	s.Shows(first, "meshnode set acme_dns=<program>")
+	first.Must("set", "acme_dns="+hook)
+	s.Shows(first, "h3 cannot run %s", hook)
+	fixture.WriteExecutable(t, hook, []byte(`#!/bin/sh
+[ -z "$MESHNODE_KEY" ] || exit 9
+[ -d "$1" ] || { echo "no zone $1" >&2; exit 3; }
+case $2 in add) touch "$1/$3=$4" ;; remove) rm -f "$1/$3=$4" ;; esac
+`), 0o755)
+	first.Must("set", "acme_dns="+hook+" wrong")
+	s.Shows(first, `exit code 3: "no zone wrong"`)
+	first.Must("set", "acme_dns="+hook+" "+z.dir)
+	issued := wildcardServed(s, s.Nodes, time.Time{})
+
+	leader := s.Whole()
+	leader.Kill()
+	renewed := wildcardServed(s, s.Others(leader), issued)
+	leader.Restart()
+
+	leader = s.Whole()
+	var orphans []string
+	lab.Eventually(t, 2*time.Minute, func() error { orphans = z.records(); return suite.AtLeast(len(orphans), 1) })
+	leader.Kill()
+	wildcardServed(s, s.Others(leader), renewed)
+	if slices.Contains(z.records(), orphans[0]) || len(z.records()) > 1 || ca.Said("INVALID") > 0 {
+		t.Errorf("records left: %v; failed validations: %d", z.records(), ca.Said("INVALID"))
+	}
+	t.Logf("%d certificates\n%s", ca.Said("Issued certificate"), s.Others(leader)[0].RunBy(lab.Binary(t), "cert", "list").Out)
+}

@@ -1,0 +1,190 @@
+package faults
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/net/http2"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// TestIdleWebSockets holds ten thousand WebSockets at two servers while their app is reloaded and scaled, the binaries and a certificate are replaced and a route is
+// added. None is closed, and no request fails.
+func TestIdleWebSockets(t *testing.T) {
+	suite.Covers(t, 68)
+	lab.NeedNode(t)
+	t.Run("http1", func(t *testing.T) { idleWebSockets(t, "HTTP/1.1", upgraded) })
+	t.Run("http2", func(t *testing.T) { idleWebSockets(t, "HTTP/2", webSocketStreams()) })
+}
+
+// webSocketDialer opens a WebSocket.
+type webSocketDialer func(l *lab.Lab, addr string) (io.ReadWriteCloser, error)
+
+// webSocketStreams opens WebSockets as streams, a hundred on each connection (RFC 8441).
+//
+//nolint:staticcheck // the client of net/http refuses the :protocol field of WebSockets
+func webSocketStreams() webSocketDialer {
+	var mu sync.Mutex
+	conns, used := make(map[string]*http2.ClientConn), make(map[string]int)
+	connect := func(l *lab.Lab, addr string) (*http2.ClientConn, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if used[addr]%100 == 0 {
+			c, err := l.DialContext(context.Background(), "tcp", addr)
+			if err != nil {
+				return nil, err
+			}
+			if conns[addr], err = new(http2.Transport).NewClientConn(c); err != nil {
+				return nil, err
+			}
+		}
+		used[addr]++
+		return conns[addr], nil
+	}
+	return func(l *lab.Lab, addr string) (io.ReadWriteCloser, error) {
+		conn, err := connect(l, addr)
+		if err != nil {
+			return nil, err
+		}
+		body, send := io.Pipe()
+		res, err := conn.RoundTrip(&http.Request{Method: http.MethodConnect, URL: &url.URL{Scheme: "http", Host: "app", Path: "/live"},
+			Header: http.Header{":protocol": {"websocket"}}, Body: body})
+		if err != nil {
+			return nil, err
+		}
+		if res.StatusCode != http.StatusOK {
+			return nil, errors.Join(fmt.Errorf("answered %s", res.Status), res.Body.Close())
+		}
+		return struct {
+			io.ReadCloser
+			io.Writer
+		}{res.Body, send}, nil
+	}
+}
+
+func idleWebSockets(t *testing.T, protocol string, dial webSocketDialer) {
+	t.Helper()
+	l := lab.New(t, 2)
+	nodes := l.Cluster()
+	nodes[0].Must("start", "-n", "web", "-i", "2", "-path", "/", "-drain-timeout", "30m", fixture.Script(t, "sockets.js", `
+const http = require('http')
+http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid })))
+  .on('upgrade', (req, socket) => {
+    const accept = require('crypto').createHash('sha1').update(req.headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11').digest('base64')
+    socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ' + accept + '\r\n\r\n')
+    socket.on('data', (d) => socket.write(d)).on('error', () => {})
+  }).listen(3000)`))
+	suite.Ready(t, nodes[0], 4, 20*time.Second)
+	var all []io.ReadWriteCloser
+	defer func() {
+		for _, c := range all {
+			_ = c.Close()
+		}
+	}()
+	var mu sync.Mutex
+	each(10000, func(i int) error {
+		c, err := dial(l, nodes[i%2].IP+":80")
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			all = append(all, c)
+		}
+		return err
+	}, func(failed int, first error) { t.Errorf("%d were not opened, the first: %v", failed, first) })
+	dir := t.TempDir()
+	lab.SelfSigned(t, dir, "shop.test")
+	next := fixture.Another(t, "meshnode-next")
+	closedInAll := 0
+	for _, step := range [][]string{{"reload", "web"}, {"scale", "web", "3"}, {"cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")},
+		{"start", "-n", "api", "-i", "1", "-mode", "port", "-path", "/api", lab.App(t, "port.js")}, {"upgrade", next}} {
+		load := lab.StartLoad(200, []*http.Client{l.Client(true), l.Client(false)}, []string{nodes[0].URL(80, "/"), nodes[1].URL(80, "/")})
+		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 200) })
+		nodes[0].Must(step[0], step[1:]...)
+		sent := load.Sent()
+		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+400) })
+		total, failed, _ := load.Stop()
+		closed := 0
+		each(len(all), func(i int) error { return echoed(all[i]) }, func(n int, first error) {
+			closed = n
+			t.Errorf("%v: %d WebSockets were closed, the first: %v", step[0], n, first)
+		})
+		t.Logf("%s beside %d WebSockets over %s: %d closed, %d of %d requests lost", strings.Join(step[:min(len(step), 2)], " "), len(all),
+			protocol, closed, len(failed), total)
+		closedInAll += closed
+		for _, f := range failed {
+			t.Error(f)
+		}
+	}
+	suite.Measured(t, 68, "%s: %d of %d closed", protocol, closedInAll, len(all))
+}
+
+// each does something so many times, 64 at once, and tells how often it failed, if it did.
+func each(count int, do func(i int) error, tell func(failed int, first error)) {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	var first error
+	failed, slots := 0, make(chan struct{}, 64)
+	for i := range count {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			if err := do(i); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				if failed++; first == nil {
+					first = err
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if failed > 0 {
+		tell(failed, first)
+	}
+}
+
+// upgraded opens a connection that changes its protocol.
+func upgraded(l *lab.Lab, addr string) (io.ReadWriteCloser, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	c, err := l.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	if _, err = fmt.Fprintf(c, "GET /live HTTP/1.1\r\nHost: app\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n"); err == nil {
+		var res *http.Response
+		if res, err = http.ReadResponse(bufio.NewReaderSize(c, 256), nil); err == nil && res.StatusCode != http.StatusSwitchingProtocols {
+			err = fmt.Errorf("answered %s", res.Status)
+		}
+	}
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	return c, c.SetDeadline(time.Time{})
+}
+
+// echoed sends a byte, and has it back.
+func echoed(c io.ReadWriteCloser) error {
+	defer time.AfterFunc(20*time.Second, func() { _ = c.Close() }).Stop()
+	one := []byte{'x'}
+	if _, err := c.Write(one); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(c, one)
+	return err
+}

@@ -1,0 +1,368 @@
+package scale
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+	"meshnode/e2e/traffic"
+)
+
+// These tests print figures, and fail only where a result is wrong.
+
+// scaleCluster starts servers for one of them.
+func scaleCluster(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
+	t.Helper()
+	l := lab.New(t, servers)
+	if !l.Spaces() {
+		t.Skip("needs root, for network namespaces")
+	}
+	t.Cleanup(func() {
+		load, _ := os.ReadFile("/proc/loadavg")
+		t.Logf("load average: %.4s", load)
+	})
+	return l, l.Cluster()
+}
+
+// longVerb returns a command line that has no time limit.
+func longVerb(t *testing.T, n *lab.Node, args ...string) *exec.Cmd {
+	c := exec.CommandContext(t.Context(), lab.Binary(t), args...)
+	c.Env = append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir, "XDG_CACHE_HOME="+n.Dir+"-cache")
+	return c
+}
+
+// timedVerb runs a verb that has to succeed, and returns its wall time and its CPU time.
+func timedVerb(t *testing.T, n *lab.Node, args ...string) (wall, cpu time.Duration) {
+	t.Helper()
+	c, begun := longVerb(t, n, args...), time.Now()
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", args, err, out[max(0, len(out)-4000):])
+	}
+	cpu = c.ProcessState.UserTime() + c.ProcessState.SystemTime()
+	return time.Since(begun).Round(time.Millisecond), cpu.Round(time.Millisecond)
+}
+
+func cpuOfAll(nodes []*lab.Node) (sum time.Duration) {
+	for _, n := range nodes {
+		sum += n.CPU()
+	}
+	return sum
+}
+
+// TestAtScaleConnections asks h1 for apps that run on h2 alone, in turn in a cluster of 5 apps and in one of 1,000.
+func TestAtScaleConnections(t *testing.T) {
+	sizes := []int{5, 1000}
+	var labs [2]*lab.Lab
+	for k, size := range sizes {
+		l, nodes := scaleCluster(t, 3)
+		apps := fixture.NewStaticSites(t, size, fixture.AppKeys{"on": fixture.AppKeys{"nodes": []string{"h2"}}})
+		for i, app := range apps {
+			delete(app, "hosts")
+			delete(app, "tls")
+			app["listen"] = 10000 + i
+		}
+		timedVerb(t, nodes[0], "apply", "-detach", fixture.WriteAppFile(t, apps))
+		suite.Ready(t, nodes[0], size, 2*time.Minute)
+		labs[k] = l
+		for i := range size {
+			if err := traffic.CheckAnswer(t, l.Client(true), l.Host(1).URL(10000+i, "/no/file"), "", "hello"); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	var times [2][]time.Duration
+	for i := range 3000 {
+		for k, l := range labs {
+			time.Sleep(2 * time.Millisecond) // so that the connections meet many load records
+			port := 10000 + i%5*(sizes[k]/5) // five apps in both clusters, so that their file caches are equally warm
+			begun := time.Now()
+			if err := traffic.CheckAnswer(t, l.Client(true), l.Host(1).URL(port, "/no/file"), "", "hello"); err != nil {
+				t.Fatal(err)
+			}
+			times[k] = append(times[k], time.Since(begun))
+		}
+	}
+	for k, size := range sizes {
+		t.Logf("%d apps: median %v, p99 %v", size, traffic.Percentile(times[k], 50), traffic.Percentile(times[k], 99))
+	}
+}
+
+// TestAtScaleChanges measures plan and reload, in turn in a cluster of 5 static sites and in one of 300.
+func TestAtScaleChanges(t *testing.T) {
+	sizes := []int{5, 300}
+	var clusters [2][]*lab.Node
+	var files [2]string
+	for k, size := range sizes {
+		_, clusters[k] = scaleCluster(t, 3)
+		n := clusters[k][0]
+		files[k] = fixture.WriteAppFile(t, fixture.NewStaticSites(t, size, nil))
+		timedVerb(t, n, "apply", "-detach", files[k])
+		suite.Ready(t, n, 3*size, 2*time.Minute)
+		t.Logf("%d sites: %d processes and %d MiB on a server", size, len(n.Processes()), n.Usage().RSS>>20)
+	}
+	var plans, planCPU, reloads, idle [2][]time.Duration
+	for range 10 { // a warm-up: the servers keep looking at new apps until their next resync, for up to 10 s
+		for _, nodes := range clusters {
+			timedVerb(t, nodes[0], "reload", fixture.LongName(0))
+		}
+	}
+	for range 21 {
+		for k, nodes := range clusters {
+			before, other := cpuOfAll(nodes), cpuOfAll(clusters[1-k])
+			timedVerb(t, nodes[0], "reload", fixture.LongName(0))
+			reloads[k] = append(reloads[k], cpuOfAll(nodes)-before)
+			idle[1-k] = append(idle[1-k], cpuOfAll(clusters[1-k])-other)
+		}
+	}
+	for range 7 { // apart from the reloads, which would pay for collecting the garbage of a plan
+		for k, nodes := range clusters {
+			wall, cpu := timedVerb(t, nodes[0], "plan", files[k])
+			plans[k], planCPU[k] = append(plans[k], wall), append(planCPU[k], cpu)
+		}
+	}
+	for k, size := range sizes {
+		t.Logf("%d sites: plan %v (CPU %v); CPU of three servers in a reload %v, and idle for as long %v",
+			size, traffic.Percentile(plans[k], 50), traffic.Percentile(planCPU[k], 50), traffic.Percentile(reloads[k], 50),
+			traffic.Percentile(idle[k], 50))
+	}
+}
+
+// TestAtScaleApply changes a variable of 50 Node.js apps, each with a worker on each of three servers.
+func TestAtScaleApply(t *testing.T) {
+	lab.NeedNode(t)
+	_, nodes := scaleCluster(t, 3)
+	script := lab.App(t, "port.js")
+	file := func(version string) string {
+		var apps []fixture.AppKeys
+		for i := range 50 {
+			apps = append(apps, fixture.AppKeys{"name": fixture.LongName(i), "script": script, "cwd": filepath.Dir(script), "instances": 1,
+				"mode": "port", "listen": 10000 + i, "env": fixture.AppKeys{"VERSION": version}})
+		}
+		return fixture.WriteAppFile(t, apps)
+	}
+	started, _ := timedVerb(t, nodes[0], "apply", file("1"))
+	changed, _ := timedVerb(t, nodes[0], "apply", file("2"))
+	t.Logf("50 apps: started in %v, changed in %v", started, changed)
+}
+
+// TestAtScaleIdle compares idle clusters with 5 and with 1,000 stopped apps.
+func TestAtScaleIdle(t *testing.T) {
+	sizes := []int{5, 1000}
+	var clusters [2][]*lab.Node
+	for k, size := range sizes {
+		_, clusters[k] = scaleCluster(t, 3)
+		var apps []fixture.AppKeys
+		for i := range size {
+			apps = append(apps, fixture.AppKeys{"name": fixture.LongName(i), "script": "/bin/sleep", "args": "9", "interpreter": "none",
+				"autostart": false})
+		}
+		timedVerb(t, clusters[k][0], "apply", "-detach", fixture.WriteAppFile(t, apps))
+	}
+	const rest, span = 20 * time.Second, time.Minute
+	time.Sleep(rest)
+	before := []time.Duration{cpuOfAll(clusters[0]), cpuOfAll(clusters[1])}
+	time.Sleep(span)
+	for k, nodes := range clusters {
+		t.Logf("%d stopped apps: CPU of a server %v a minute; resident %d, %d and %d MiB", sizes[k],
+			((cpuOfAll(nodes) - before[k]) / 3).Round(time.Millisecond),
+			nodes[0].Usage().RSS>>20, nodes[1].Usage().RSS>>20, nodes[2].Usage().RSS>>20)
+	}
+}
+
+// TestAtScaleLogs searches 2 GB of output on another server, for three lines: the first, one in the middle, and the last.
+func TestAtScaleLogs(t *testing.T) {
+	_, nodes := scaleCluster(t, 2)
+	var part strings.Builder
+	for i := range 100_000 { // 10 MB
+		fmt.Fprintf(&part, "%07d GET /some/path/of/a/shop?session=%016x 200 Mozilla/5.0 (X11; Linux x86_64) 12 ms\n", i, rand.Uint64())
+	}
+	half := "for i in $(seq 100); do cat " + fixture.WriteFile(t, t.TempDir()+"/part", part.String()) + "; sleep 0.2; done; sleep 2; "
+	script := fixture.WriteFile(t, t.TempDir()+"/print.sh", "echo timeout 1; "+half+"echo timeout 2; "+half+"echo timeout 3; sleep 9999")
+	nodes[0].Must("apply", fixture.WriteAppFile(t, []fixture.AppKeys{{"name": "big", "script": script,
+		"on": fixture.AppKeys{"nodes": []string{"h2"}}, "log_rotate": fixture.AppKeys{"keep": 100, "cap": "4G"}}}))
+	lab.Eventually(t, 5*time.Minute, func() error {
+		time.Sleep(time.Second)
+		if last := nodes[0].Must("logs", "-n", "1", "big").Out; !strings.Contains(last, "timeout 3") {
+			return errors.New(last)
+		}
+		return nil
+	})
+	var all, compressed []string
+	for range 90 { // compression lags behind, and compressed files are the slower case
+		all, _ = filepath.Glob(nodes[1].Dir + "/logs/big/*")
+		if compressed, _ = filepath.Glob(nodes[1].Dir + "/logs/big/*.gz"); len(all)-len(compressed) <= 3 {
+			break
+		}
+		time.Sleep(time.Second)
+	}
+	t.Logf("%d files of up to 50 MiB, %d of them compressed", len(all), len(compressed))
+	for _, pattern := range []string{"timeout|refused", "(?i)TIMEOUT", `^[a-z]+\s\d$`} {
+		c, out := longVerb(t, nodes[0], "logs", "-raw", "-grep", pattern, "big"), new(bytes.Buffer)
+		c.Stdout = out
+		errs, err := c.StderrPipe()
+		begun, cpu := time.Now(), nodes[1].CPU()
+		if err = errors.Join(err, c.Start()); err != nil {
+			t.Fatal(err)
+		}
+		var first time.Duration
+		progress := 0
+		for lines := bufio.NewScanner(errs); lines.Scan(); {
+			if strings.HasSuffix(lines.Text(), "timeout 3") {
+				first = time.Since(begun)
+			}
+			progress += strings.Count(lines.Text(), "% searched")
+		}
+		if err := c.Wait(); err != nil || out.String() != "timeout 1\ntimeout 2\ntimeout 3\n" || first == 0 || progress == 0 {
+			t.Errorf("%s: %q, %v", pattern, out, err)
+		}
+		t.Logf("%s: first match after %v, all after %v (CPU %v), %d lines of progress", pattern,
+			first.Round(time.Millisecond), time.Since(begun).Round(time.Millisecond), nodes[1].CPU()-cpu, progress)
+	}
+}
+
+// diskMB is what a folder takes on the disk. Blocks that files share count for each of them.
+func diskMB(t *testing.T, dir string) (mb int) {
+	t.Helper()
+	out, _ := exec.CommandContext(t.Context(), "du", "-s", "-B1000000", dir).Output() // files may go while it counts
+	if _, err := fmt.Sscan(string(out), &mb); err != nil {
+		t.Fatal(err)
+	}
+	return mb
+}
+
+// TestAtScaleDeploys deploys 1 GB in 50,000 files, and then ten times with one changed file. The files shrink to half
+// when they are compressed; node_modules shrink to a third.
+func TestAtScaleDeploys(t *testing.T) {
+	l, nodes := scaleCluster(t, 1)
+	deployRepeatedly(t, l, nodes[0], func() int { return diskMB(t, nodes[0].Dir) })
+}
+
+// TestAtScaleDeploysOnXFS does the same on a file system whose copies share blocks.
+func TestAtScaleDeploysOnXFS(t *testing.T) {
+	l, _ := scaleCluster(t, 1)
+	n := l.AddHost().Prepare()
+	l.MountDisk("xfs", n.Dir, 8<<10)
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	usedMB := func() int {
+		var s unix.Statfs_t
+		if err := unix.Statfs(n.Dir, &s); err != nil {
+			t.Fatal(err)
+		}
+		return int(s.Blocks-s.Bfree) * int(s.Bsize) / 1e6
+	}
+	empty := usedMB()
+	deployRepeatedly(t, l, n, func() int { return usedMB() - empty })
+}
+
+func deployRepeatedly(t *testing.T, l *lab.Lab, n *lab.Node, usedMB func() int) {
+	t.Helper()
+	dir, random, noise := t.TempDir(), rand.NewChaCha8([32]byte{}), make([]byte, 7500)
+	path := func(i int) string { return fmt.Sprintf("/node_modules/m%d/f%d.js", i/25, i) }
+	for i := range 50_000 {
+		_, _ = random.Read(noise) // it never fails
+		fixture.WriteFile(t, dir+path(i), strings.Repeat(base64.StdEncoding.EncodeToString(noise), 2))
+	}
+	fixture.WriteFile(t, dir+"/meshnode.yaml", "apps:\n  - {name: site, root: ., listen: 8080}\n")
+	t.Logf("the folder: %d MB", diskMB(t, dir))
+	for i := range 11 {
+		text := fmt.Sprint("version ", i)
+		fixture.WriteFile(t, dir+path(i*4000), text)
+		before := n.CPU()
+		wall, cpu := timedVerb(t, n, "deploy", dir)
+		disk := usedMB()
+		t.Logf("deploy %d: %v; CPU of the verb %v, of the server %v; the data folder has %d MB",
+			i, wall, cpu, (n.CPU() - before).Round(time.Millisecond), disk)
+		if err := traffic.CheckAnswer(t, l.Client(true), n.URL(8080, path(i*4000)), "", text); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestAtScaleSmallDisk deploys 40 MB twelve times in a row onto a disk that has room for four copies beside its reserve.
+func TestAtScaleSmallDisk(t *testing.T) {
+	l, _ := scaleCluster(t, 1)
+	n, dir, noise := l.AddHost().Prepare(), t.TempDir(), make([]byte, 40<<20)
+	l.MountMemory(n.Dir, 256+4*40)
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // it never fails
+	fixture.WriteFile(t, dir+"/large", string(noise))
+	fixture.WriteFile(t, dir+"/meshnode.yaml", "apps:\n  - {name: site, root: ., listen: 8080}\n")
+	for i := range 12 {
+		fixture.WriteFile(t, dir+"/version", fmt.Sprint(i))
+		timedVerb(t, n, "deploy", dir)
+	}
+	t.Logf("the data folder has %d MB", diskMB(t, n.Dir))
+}
+
+// TestAtScaleBesideFormerRelease runs more sites than the former release's records hold, in a cluster of both releases.
+// Then it upgrades both servers while clients ask for a site.
+func TestAtScaleBesideFormerRelease(t *testing.T) {
+	l, nodes := scaleCluster(t, 1)
+	old := l.AddHost().Prepare("-join", nodes[0].IP+":7946")
+	old.Program = lab.Release(t, fixture.Releases()[1])
+	old.Restart()
+	nodes[0].Voters(30*time.Second, 2, 1)
+	nodes = append(nodes, old)
+	apps := fixture.NewStaticSites(t, 72, fixture.AppKeys{"on": fixture.AppKeys{"nodes": "h1"}})
+	for i, app := range apps {
+		app["name"] = fmt.Sprint("s", i)
+	}
+	apps[1]["on"] = fixture.AppKeys{"nodes": "h2"}
+	file := fixture.WriteAppFile(t, apps)
+	timedVerb(t, nodes[0], "apply", "-detach", file)
+	suite.Ready(t, old, len(apps), time.Minute)
+	large := t.TempDir()
+	fixture.WriteFile(t, large+"/large", strings.Repeat("enough for segments\n", 1<<20))
+	fixture.WriteFile(t, large+"/meshnode.yaml", "apps:\n  - {name: large, root: ., listen: 8080}\n")
+	for _, n := range nodes {
+		n.Must("plan", file)
+		n.Must("reload", "s0", "s1")
+		n.Must("logs", "-grep", "anything")
+		fixture.WriteFile(t, large+"/by", n.Name)
+		timedVerb(t, n, "deploy", large)
+		err := traffic.CheckAnswer(t, l.Client(true), old.URL(8080, "/by"), "", n.Name)
+		for i := range apps {
+			err = errors.Join(err, traffic.CheckAnswer(t, l.Client(true), n.URL(80, "/no/file"), fmt.Sprintf("s%d.test", i), "hello"))
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	var clients sync.WaitGroup
+	var over atomic.Bool
+	defer clients.Wait()
+	defer over.Store(true)
+	for i := range 4 {
+		clients.Go(func() {
+			for c, n := l.Client(i < 2), nodes[i%2]; !over.Load(); time.Sleep(5 * time.Millisecond) {
+				err := errors.Join(traffic.CheckAnswer(t, c, n.URL(80, "/no/file"), "s0.test", "hello"),
+					traffic.CheckAnswer(t, c, n.URL(8080, "/by"), "", "h2"))
+				if err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for _, n := range []*lab.Node{old, nodes[0], nodes[0]} {
+		n.Must("upgrade", lab.Binary(t))
+		n.Must("reload", "large")
+	}
+}

@@ -1,0 +1,54 @@
+package random_test
+
+import (
+	"flag"
+	"os"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/random"
+	"meshnode/e2e/suite"
+)
+
+// Steps of a sequence of the random test (counts).
+const (
+	shortSequence = 10
+	longSequence  = 40
+)
+
+var (
+	duration  = flag.Duration("time", time.Hour, "with -long: how long new sequences are drawn")
+	seed      = flag.Uint64("seed", 0, "repeat the sequence of this seed")
+	stepsFile = flag.String("steps", "", "replay the steps in this file")
+	tries     = flag.Int("tries", 25, "how many runs may be spent on shortening a sequence that fails")
+)
+
+// TestFeaturesTogether runs operations and faults one after the other on servers where every feature is in use. Without flags the
+// sequence is short and always the same.
+func TestFeaturesTogether(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	switch {
+	case *stepsFile != "":
+		raw, err := os.ReadFile(*stepsFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		steps, err := random.Parse(string(raw))
+		if err != nil {
+			t.Fatal(err)
+		}
+		random.Check(t, steps, 0)
+	case *seed != 0:
+		random.Check(t, random.Draw(*seed, longSequence), *tries)
+	case suite.Full():
+		for begun := time.Now(); time.Since(begun) < *duration && !t.Failed(); {
+			seed := uint64(time.Now().Unix())
+			t.Logf("seed %d", seed)
+			random.Check(t, random.Draw(seed, longSequence), *tries)
+		}
+	default:
+		random.Check(t, random.Draw(1, shortSequence), 0)
+	}
+}

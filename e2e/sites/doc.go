@@ -1,0 +1,2 @@
+// Package sites tests sites: HTTP, TLS, files, guards and secrets.
+package sites

@@ -1,0 +1,7 @@
+// Package suite has what the end-to-end suites share on top of package lab: their flags, ready-made clusters and projects, and checks.
+// What only one suite uses stays in that suite. See DESIGN.md.
+//
+// Concurrency: functions may be called from parallel tests; a value belongs to the test that made it.
+//
+// Read main.go (flags, and how a suite runs), then matrix.go (e2e/FAULTS.md). The other files are independent of each other.
+package suite

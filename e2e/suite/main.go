@@ -1,0 +1,64 @@
+package suite
+
+import (
+	"flag"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+)
+
+var (
+	long   = flag.Bool("long", false, "run each test at its full size")
+	update = flag.Bool("update", false, "write the results into e2e/FAULTS.md and e2e/CLUSTER50.md")
+)
+
+// Full reports whether tests run at their full size.
+func Full() bool { return *long }
+
+// Span is how long a phase of a test of faults takes.
+func Span(short, fully time.Duration) time.Duration {
+	if Full() {
+		return fully
+	}
+	return short
+}
+
+// Main runs a suite and removes what its tests shared. Under -short it runs nothing: package smoke has the short tests.
+func Main(m *testing.M) int {
+	if flag.Parse(); testing.Short() {
+		return 0
+	}
+	// Several clusters at a time would have too little of the processors that are left.
+	if most, err := strconv.Atoi(testFlag("parallel")); err == nil && most > 2 && lab.Crowded() {
+		if err := flag.Set("test.parallel", "2"); err != nil {
+			panic(err)
+		}
+		fmt.Println("two tests at a time: others use the processors too")
+	}
+	code := m.Run()
+	lab.Cleanup()
+	fixture.Cleanup()
+	return code
+}
+
+// MainLong is Main for a suite below e2e/long, which takes about the given time. It refuses to begin what go test would end half
+// way: that would leave servers and namespaces behind.
+func MainLong(m *testing.M, takes time.Duration) int {
+	flag.Parse()
+	*long = true
+	limit, err := time.ParseDuration(testFlag("timeout"))
+	if err == nil && limit > 0 && limit < takes && testFlag("run")+testFlag("list") == "" && !testing.Short() {
+		fmt.Printf("this suite takes about %.0f minutes, and go test would end it after %s; add -timeout=0\n", takes.Minutes(), limit)
+		return 1
+	}
+	return Main(m)
+}
+
+func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
+
+// ServicePages are the pages of the manual whose code the suite services runs. The suite cli runs that of the others.
+var ServicePages = []string{"scaling.md", "services.md"}
