@@ -88,7 +88,9 @@ func TestDeploysTellWhatComesOfThem(t *testing.T) {
 	if err := os.WriteFile(fragile, []byte("require('http').createServer().listen(3001); setTimeout(() => { throw new Error('no database') }, 1500)"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := n.Run("start", "-settle", "4s", "-n", "fragile", "-i", "1", fragile); got.Code == 0 || !strings.Contains(got.Err, "no database") {
+	// The verb returns when the worker ends, so the long time costs nothing.
+	if got := n.Run("start", "-settle", "5m", "-n", "fragile", "-i", "1", fragile); got.Code == 0 ||
+		!strings.Contains(got.Err, "no database") {
 		t.Errorf("a worker that ends after 1.5 s: exit code %d\n%s%s", got.Code, got.Out, got.Err)
 	}
 }
@@ -157,25 +159,40 @@ func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
 	}
 }
 
-// A former release is back on all servers at once, and not on one after the other.
+// A former release is back on all servers at once, and not on one after the other: each server starts it while none has it ready.
 func TestRollbackIsEverywhereAtOnce(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 3)
 	nodes := l.Cluster()
-	nodes[0].Must("start", "-n", "web", "-i", "1", "-watch-time", "3s", "-env", "APP_VERSION=good", lab.App(t, "plain.js"))
-	nodes[0].Must("start", "-n", "web", "-replace", "-env", "APP_VERSION=bad", lab.App(t, "plain.js"))
-	begun := time.Now()
-	nodes[1].Must("rollback", "web")
-	took := time.Since(begun)
+	dir := fixture.WriteFiles(t, map[string]string{"web.js": `
+const fs = require('fs'), { APP_VERSION: version, MESHNODE_NODE: node } = process.env
+if (fs.existsSync('hold')) fs.writeFileSync('started-' + version + '-' + node, '')
+const listen = () => fs.existsSync('hold') ? setTimeout(listen, 20)
+  : require('http').createServer((q, s) => s.end(JSON.stringify({ version }))).listen(3000)
+listen()`})
+	for _, version := range []string{"good", "bad"} {
+		nodes[0].Must("start", "-n", "web", "-replace", "-i", "1", "-cwd", dir, "-listen-timeout", "5m", "-env", "APP_VERSION="+version,
+			filepath.Join(dir, "web.js"))
+	}
+	hold := fixture.WriteFile(t, filepath.Join(dir, "hold"), "")
+	ended := make(chan lab.Result, 1)
+	go func() { ended <- nodes[1].Run("rollback", "web") }()
+	for _, n := range nodes {
+		lab.Eventually(t, time.Minute, func() error {
+			_, err := os.Stat(filepath.Join(dir, "started-good-"+n.Name))
+			return err
+		})
+	}
+	if err := os.Remove(hold); err != nil {
+		t.Fatal(err)
+	}
+	if r := <-ended; r.Code != 0 {
+		t.Fatalf("rollback: exit code %d\n%s%s", r.Code, r.Out, r.Err)
+	}
 	for _, n := range nodes {
 		if a, err := lab.Get(l.Client(true), n.URL(3000, "/")); err != nil || a.Version != "good" {
 			t.Errorf("%s: %+v, %v", n.Name, a, err)
 		}
-	}
-	r := nodes[0].Must("releases", "web", "-json")
-	t.Logf("the former release was back after %s, where each worker is watched for 3 s\n%s", took.Round(100*time.Millisecond), r.Out)
-	if took >= 9*time.Second {
-		t.Errorf("%s: one server after the other", took)
 	}
 }
