@@ -104,6 +104,9 @@ func TestTheSameFailureIsSaidOnce(t *testing.T) {
 	var what []string
 	for _, w := range got {
 		what = append(what, w.What)
+		if w.App != "web" {
+			t.Errorf("the warning %q names the app %q", w.What, w.App)
+		}
 	}
 	if d := cmp.Diff([]string{"web on a, b: no database", "web on c: no file"}, what); d != "" {
 		t.Errorf("warnings (-want +got):\n%s", d)

@@ -141,7 +141,7 @@ func failedApps(all map[string]api.LocalStatus, c *spec.Cluster) []api.Warning {
 	}
 	var out []api.Warning
 	for f, nodes := range where {
-		out = append(out, api.Warning{What: fmt.Sprintf("%s on %s: %s", f.app, strings.Join(nodes, ", "), f.why),
+		out = append(out, api.Warning{App: f.app, What: fmt.Sprintf("%s on %s: %s", f.app, strings.Join(nodes, ", "), f.why),
 			Remedy: fmt.Sprintf("see: meshnode logs %s; mend it, then: meshnode reload %s", api.Word(f.app), api.Word(f.app))})
 	}
 	slices.SortFunc(out, func(a, b api.Warning) int { return cmp.Compare(a.What, b.What) })
