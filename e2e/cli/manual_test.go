@@ -163,15 +163,16 @@ func TestManualCommands(t *testing.T) {
 	}
 }
 
-// sources are all tests of this folder.
+// sources are the tests of all suites.
 func sources(t *testing.T) string {
 	t.Helper()
-	names, err := filepath.Glob("*_test.go")
-	if err != nil {
+	names, err := filepath.Glob("../*/*_test.go")
+	long, longErr := filepath.Glob("../long/*/*_test.go")
+	if err = errors.Join(err, longErr); err != nil {
 		t.Fatal(err)
 	}
 	var all strings.Builder
-	for _, name := range names {
+	for _, name := range slices.Concat(names, long) {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
