@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"meshnode/balancer/proxy/forward"
 )
 
 // When more connections cross than lines are kept, who waits has the line that another one leaves: a rush is not spent on handshakes.
@@ -53,5 +55,35 @@ func TestNobodyWaitsBehindDialsThatFail(t *testing.T) {
 	t.Logf("%d dials for %d clients", dials.Load(), clients)
 	if k := dials.Load(); k > clients/2 {
 		t.Errorf("the peer was dialed %d times for %d clients", k, clients)
+	}
+}
+
+// Each connection that stays open needs a dial of its own. A burst of them may take longer than a client waits for a target.
+func TestBurstOutlastsThePatience(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes longer than the patience")
+	}
+	const handshake = forward.AnswerLimit / 2
+	b := newBench(t)
+	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
+		<-time.After(handshake)
+		return b.dial(ctx, node)
+	}})
+	m := b.node("b", Options{})
+	n.hears("b")
+	m.workers(b.listening("w1", echo))
+	clients := make([]*net.TCPConn, dialsMost*int((patience+time.Second)/handshake))
+	for i := range clients {
+		clients[i] = n.connect()
+	}
+	for i, c := range clients {
+		_ = c.SetDeadline(time.Now().Add(time.Minute))
+		_, err := c.Write([]byte("x"))
+		if err == nil {
+			_, err = c.Read(make([]byte, 1))
+		}
+		if err != nil {
+			t.Fatalf("connection %d of %d: %v", i+1, len(clients), err)
+		}
 	}
 }

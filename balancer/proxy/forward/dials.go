@@ -19,6 +19,8 @@ const (
 	burstGap     = 5 * time.Millisecond  // in a burst, streams become free within this time of each other,
 	burstPart    = 4                     // or within this part of the last dial's time
 	freedPerDial = 8                     // in a burst, so many reused streams earn one dial
+	burstLimit   = 15 * time.Second      // waiters that have queued for longer without a break are overload, and no burst
+	stallLimit   = time.Second           // without a new or a free stream for so long, the queue does not move
 )
 
 // dialLimit adapts the number of concurrent dials to one peer.
@@ -28,6 +30,8 @@ type dialLimit struct {
 	credit         int  // streams that became free and have not paid for a dial yet
 	unreachable    bool // the last dial failed, and no stream has become free since
 	lastFreed      time.Time
+	lastOpened     time.Time
+	queuedSince    time.Time   // when the last waiter came that found no other
 	recheck        *time.Timer // runs while waiters wait for the end of a burst
 }
 
@@ -40,6 +44,7 @@ func (d *dialLimit) dialEnded(took time.Duration, ok bool) {
 	d.dialing--
 	d.last, d.unreachable = took, !ok
 	if ok {
+		d.lastOpened = time.Now()
 		d.fastest = min(took, cmp.Or(time.Duration(dialDrift*float64(d.fastest)), took))
 	}
 	if ok && took <= max(fastDial, slowDial*d.fastest) {
@@ -49,27 +54,64 @@ func (d *dialLimit) dialEnded(took time.Duration, ok bool) {
 	}
 }
 
-// wait returns a free stream. If it returns neither a stream nor an error, the caller must call dial.
-func (p *Pool) wait(node string, until time.Time) (*stream, error) {
-	turn := make(chan *stream, 1)
+// extension returns how much longer a waiter may wait whose time is over. It is positive while a burst is being worked off.
+func (d *dialLimit) extension() time.Duration {
+	moving := stallLimit - min(time.Since(d.lastOpened), time.Since(d.lastFreed))
+	return min(moving, burstLimit-time.Since(d.queuedSince))
+}
+
+// wait returns a free stream. If it returns neither a stream nor an error, the caller must call dial. It also returns the
+// caller's new deadline: waiting in a burst does not use up the time that a client has for finding a worker.
+func (p *Pool) wait(node string, until time.Time) (*stream, time.Time, error) {
+	turn, begun := make(chan *stream, 1), time.Now()
 	p.mu.Lock()
 	to := p.peer(node)
+	if len(to.waiters) == 0 {
+		to.queuedSince = begun
+	}
+	burstEnd := to.queuedSince.Add(burstLimit)
 	to.waiters = append(to.waiters, turn)
 	p.serveWaiters(to)
 	p.mu.Unlock()
-	select {
-	case s := <-turn:
-		return s, nil
-	case <-time.After(time.Until(until)):
-	case <-p.o.Closing:
+	expiry := time.NewTimer(time.Until(until))
+	defer expiry.Stop()
+	for {
+		select {
+		case s := <-turn:
+			return s, until.Add(max(0, min(time.Since(begun), burstEnd.Sub(until)))), nil
+		case <-expiry.C:
+			if p.expireWaiter(to, turn, expiry) {
+				return nil, until, ErrCrowd
+			}
+		case <-p.o.Closing:
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			if to.removeWaiter(turn) {
+				return nil, until, ErrCrowd
+			}
+			return <-turn, until, nil
+		}
 	}
+}
+
+// expireWaiter removes a waiter whose time is over, or gives it more time. False means that it has its turn, or waits on.
+func (p *Pool) expireWaiter(to *peer, turn chan *stream, expiry *time.Timer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i := slices.Index(to.waiters, turn); i >= 0 {
-		to.waiters = slices.Delete(to.waiters, i, i+1)
-		return nil, ErrCrowd
+	if more := to.extension(); more > 0 {
+		expiry.Reset(more)
+		return false
 	}
-	return <-turn, nil // its turn came at the same moment
+	return to.removeWaiter(turn)
+}
+
+// removeWaiter returns false if the waiter has just got its turn. The pool's lock is held.
+func (to *peer) removeWaiter(turn chan *stream) bool {
+	i := slices.Index(to.waiters, turn)
+	if i >= 0 {
+		to.waiters = slices.Delete(to.waiters, i, i+1)
+	}
+	return i >= 0
 }
 
 // serveWaiters hands out idle streams and permissions to dial, in order of arrival. The lock is held.

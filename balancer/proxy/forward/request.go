@@ -50,12 +50,12 @@ const (
 type Request struct {
 	pool   *Pool
 	peer   string
-	until  time.Time
 	slow   time.Duration
 	client Client
 
 	mu     sync.Mutex // guards all below
 	state  requestState
+	until  time.Time
 	heard  bool // the peer has answered, perhaps after the request ended
 	stream Stream
 	sent   time.Time
@@ -80,7 +80,10 @@ func (q *Request) OverIdle() bool {
 // OverNew sends the request on a new stream, or on a stream that becomes free meanwhile. It blocks.
 func (q *Request) OverNew() {
 	for q.enter(waiting, nil) {
-		free, err := q.pool.wait(q.peer, q.until)
+		free, until, err := q.pool.wait(q.peer, q.Deadline())
+		q.mu.Lock()
+		q.until = until
+		q.mu.Unlock()
 		var s Stream = free
 		if free == nil && err == nil {
 			q.enter(dialing, nil)
@@ -92,6 +95,13 @@ func (q *Request) OverNew() {
 			return
 		}
 	}
+}
+
+// Deadline returns until when the client waits. It moves by the time that the request has waited for a stream in a burst.
+func (q *Request) Deadline() time.Time {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.until
 }
 
 // enter changes the state; false means that the request has ended.
