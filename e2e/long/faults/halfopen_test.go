@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -39,40 +40,47 @@ type ask struct {
 	network, addr, request string
 }
 
-func (a ask) once() (time.Duration, error) {
+func (a ask) once(l *lab.Lab) error {
 	begun := time.Now()
-	c, err := net.DialTimeout(a.network, a.addr, 3*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	c, err := l.DialContext(ctx, a.network, a.addr)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer c.Close()
 	_ = c.SetDeadline(begun.Add(5 * time.Second))
 	if _, err := io.WriteString(c, a.request); err != nil {
-		return 0, err
+		return err
 	}
 	raw, err := io.ReadAll(c)
 	if err == nil && len(raw) == 0 {
 		err = io.ErrUnexpectedEOF
 	}
-	return time.Since(begun), err
+	return err
 }
 
-// times asks for a while, at an even rate, from the client's place.
+// times asks for a while, at an even rate, from the client's place. Each request is another client's, and waits for no other
+// request: one client that sends them in turn falls behind by seconds as soon as an answer takes longer than the interval.
 func (a ask) times(l *lab.Lab, d time.Duration) (took []time.Duration, failed []error) {
 	const every = 10 * time.Millisecond
-	_ = l.Inside(func() error {
-		for due := time.Now(); d > 0; d -= every {
-			time.Sleep(time.Until(due))
-			t, err := a.once()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for due := time.Now(); d > 0; d, due = d-every, due.Add(every) {
+		time.Sleep(time.Until(due))
+		begun := due
+		wg.Go(func() {
+			err := a.once(l)
+			mu.Lock()
+			defer mu.Unlock()
 			if err != nil {
 				failed = append(failed, err)
 			} else {
-				took = append(took, max(t, time.Since(due))) // from when it was due: who waits for the one before waits too
+				took = append(took, time.Since(begun))
 			}
-			due = due.Add(every)
-		}
-		return nil
-	})
+		})
+	}
+	wg.Wait()
 	return took, failed
 }
 
