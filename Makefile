@@ -52,11 +52,9 @@ test-all: format ## all tests of CI, with the race detector; as root. It install
 
 suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); these exist: $(sort $(notdir $(SUITES) $(LONG)))))
 
-# The tests of faults measure time, so they run one by one.
-test-faults: PARALLEL := -parallel=1
 test-%: ## the suites e2e/NAME and e2e/long/NAME at full size, as root; ONLY=regexp selects tests, ARGS adds flags
 	-@.ci/setup
-	$(TEST) -count=1 -timeout=0 -p 1 $(PARALLEL) -v -run '$(ONLY)' $(call suiteFolders,$*) -long -update $(ARGS)
+	$(TEST) -count=1 -timeout=0 -p 1 -v -run '$(ONLY)' $(call suiteFolders,$*) -long -update $(ARGS)
 
 check: format lint ## formatting, vet and the linter
 

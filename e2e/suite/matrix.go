@@ -63,7 +63,7 @@ func Measured(t *testing.T, row int, format string, args ...any) {
 	}
 }
 
-// CheckTime holds a time to the promise of a row. It does so only with -long, where tests have the processors to themselves.
+// CheckTime holds a time to the promise of a row. It does so only with -long, which is meant for an idle machine.
 func CheckTime(t *testing.T, what string, took, limit time.Duration) {
 	t.Helper()
 	if Full() && took > limit {
