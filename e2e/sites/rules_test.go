@@ -73,21 +73,7 @@ func TestDirectives(t *testing.T) {
 			}
 		}
 	}
-	expect([]traffic.Exchange{
-		{Host: "shop.test", Path: "/new?a", Want: `200 {"port":"public","url":"/new?a"`},
-		{Host: "shop.test", Path: "/old?a", Want: "301 /new?a"}, {Host: "shop.test", Path: "/blog/x", Want: "301 https://blog.test/x"},
-		{Host: "shop.test", Path: "/admin", Want: `403 {"no":1}`}, {Host: "shop.test", Path: "/x/..//%61dmin", From: "203.0.113.66",
-			Want: `403 {"no":1}`}, {Host: "shop.test", Path: "/admin", From: "203.0.113.7", Want: "200 "},
-		{Host: "shop.test", Path: "/staff", Want: "401 "}, {Host: "shop.test", Path: "/staff", Login: "ann:wrong", Want: "401 "},
-		{Host: "shop.test", Path: "/staff", Login: "ann:secret", Body: "x", Want: "200 "},
-		{Host: "shop.test", Path: "/staff/open", Want: "200 "}, {Host: "shop.test", Path: "/api/v1?b",
-			Want: `200 {"port":"public","url":"/v1?b"`}, {Host: "shop.test", Path: "/broken", Want: `500 {"port":"public"`},
-		{Host: "shop.test", Path: "/ws/x", Want: `200 {"port":"second","url":"/ws/x"`}, {Host: "shop.test", Path: "/ws", Upgrades: true,
-			Want: "101 second /ws"}, {Host: "shop.test", Path: "/nowhere", Want: "502 <h1>down</h1>"},
-		{Host: "shop.test", Path: "/small", Body: "four", Want: "413 "}, {Host: "pages.test", Path: "/", Want: "401 "},
-		{Host: "pages.test", Path: "/", Login: "ann:sécret 1", Want: "200 home"},
-		{Host: "pages.test", Path: "/old", Want: "301 /"}, {Host: "pages.test", Path: "/x", Login: "ann:sécret 1", Want: "404 not here"},
-	})
+	expect(directiveCases)
 	_, h, err := traffic.Exchange{Host: "shop.test", Path: "/new"}.Ask(client, nodes[1])
 	if err != nil || h.Get("Cache-Control") != "public, max-age=60" {
 		t.Errorf("%v %v", h, err)
@@ -131,4 +117,27 @@ func TestDirectives(t *testing.T) {
 	if now := processes(); !slices.Equal(now, before) || len(now) != 3 {
 		t.Errorf("workers %v were replaced by %v", before, now)
 	}
+}
+
+var directiveCases = []traffic.Exchange{
+	{Host: "shop.test", Path: "/new?a", Want: `200 {"port":"public","url":"/new?a"`},
+	{Host: "shop.test", Path: "/old?a", Want: "301 /new?a"},
+	{Host: "shop.test", Path: "/blog/x", Want: "301 https://blog.test/x"},
+	{Host: "shop.test", Path: "/admin", Want: `403 {"no":1}`},
+	{Host: "shop.test", Path: "/x/..//%61dmin", From: "203.0.113.66", Want: `403 {"no":1}`},
+	{Host: "shop.test", Path: "/admin", From: "203.0.113.7", Want: "200 "},
+	{Host: "shop.test", Path: "/staff", Want: "401 "},
+	{Host: "shop.test", Path: "/staff", Login: "ann:wrong", Want: "401 "},
+	{Host: "shop.test", Path: "/staff", Login: "ann:secret", Body: "x", Want: "200 "},
+	{Host: "shop.test", Path: "/staff/open", Want: "200 "},
+	{Host: "shop.test", Path: "/api/v1?b", Want: `200 {"port":"public","url":"/v1?b"`},
+	{Host: "shop.test", Path: "/broken", Want: `500 {"port":"public"`},
+	{Host: "shop.test", Path: "/ws/x", Want: `200 {"port":"second","url":"/ws/x"`},
+	{Host: "shop.test", Path: "/ws", Upgrades: true, Want: "101 second /ws"},
+	{Host: "shop.test", Path: "/nowhere", Want: "502 <h1>down</h1>"},
+	{Host: "shop.test", Path: "/small", Body: "four", Want: "413 "},
+	{Host: "pages.test", Path: "/", Want: "401 "},
+	{Host: "pages.test", Path: "/", Login: "ann:sécret 1", Want: "200 home"},
+	{Host: "pages.test", Path: "/old", Want: "301 /"},
+	{Host: "pages.test", Path: "/x", Login: "ann:sécret 1", Want: "404 not here"},
 }
