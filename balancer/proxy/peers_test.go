@@ -33,7 +33,7 @@ func (a asker) Ended(to forward.Stream, err error) {
 // asks asks a peer whether it takes a connection, and returns what came of it.
 func (n *tnode) asks(peer string, within time.Duration) error {
 	a := asker{make(chan error, 1)}
-	if q := n.srv.transport.peers.Request(peer, time.Now().Add(within), time.Minute, a); !q.OverIdle() {
+	if q := n.srv.transport.peers.Request(peer, forward.Deadline{Until: time.Now().Add(within)}, time.Minute, a); !q.OverIdle() {
 		q.OverNew()
 	}
 	return <-a.ended

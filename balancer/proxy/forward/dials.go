@@ -19,9 +19,14 @@ const (
 	burstGap     = 5 * time.Millisecond  // in a burst, streams become free within this time of each other,
 	burstPart    = 4                     // or within this part of the last dial's time
 	freedPerDial = 8                     // in a burst, so many reused streams earn one dial
-	burstLimit   = 15 * time.Second      // waiters that have queued for longer without a break are overload, and no burst
 	stallLimit   = time.Second           // without a new or a free stream for so long, the queue does not move
 )
+
+// BurstLimit is how long a burst may take. A queue that has not been empty for so long is overload.
+const BurstLimit = 15 * time.Second
+
+// Deadline says how long a client waits. Waiting for a stream in a burst moves Until, at most to Limit.
+type Deadline struct{ Until, Limit time.Time }
 
 // dialLimit adapts the number of concurrent dials to one peer.
 type dialLimit struct {
@@ -54,55 +59,44 @@ func (d *dialLimit) dialEnded(took time.Duration, ok bool) {
 	}
 }
 
-// extension returns how much longer a waiter may wait whose time is over. It is positive while a burst is being worked off.
-func (d *dialLimit) extension() time.Duration {
-	moving := stallLimit - min(time.Since(d.lastOpened), time.Since(d.lastFreed))
-	return min(moving, burstLimit-time.Since(d.queuedSince))
+// lastMoved returns when the queue last moved, or began.
+func (d *dialLimit) lastMoved() time.Time {
+	return slices.MaxFunc([]time.Time{d.lastOpened, d.lastFreed, d.queuedSince}, time.Time.Compare)
 }
 
 // wait returns a free stream. If it returns neither a stream nor an error, the caller must call dial. It also returns the
-// caller's new deadline: waiting in a burst does not use up the time that a client has for finding a worker.
-func (p *Pool) wait(node string, until time.Time) (*stream, time.Time, error) {
+// client's new deadline: the time in which the queue moved does not count against it.
+func (p *Pool) wait(node string, d Deadline) (*stream, time.Time, error) {
 	turn, begun := make(chan *stream, 1), time.Now()
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	to := p.peer(node)
 	if len(to.waiters) == 0 {
 		to.queuedSince = begun
 	}
-	burstEnd := to.queuedSince.Add(burstLimit)
+	limit := slices.MinFunc([]time.Time{d.Limit, to.queuedSince.Add(BurstLimit)}, time.Time.Compare)
+	movedDeadline := func(now time.Time) time.Time { return d.Until.Add(max(0, min(now.Sub(begun), limit.Sub(d.Until)))) }
 	to.waiters = append(to.waiters, turn)
 	p.serveWaiters(to)
-	p.mu.Unlock()
-	expiry := time.NewTimer(time.Until(until))
-	defer expiry.Stop()
-	for {
+	for left, closing := time.Until(d.Until), false; ; {
+		p.mu.Unlock()
 		select {
 		case s := <-turn:
-			return s, until.Add(max(0, min(time.Since(begun), burstEnd.Sub(until)))), nil
-		case <-expiry.C:
-			if p.expireWaiter(to, turn, expiry) {
-				return nil, until, ErrCrowd
-			}
-		case <-p.o.Closing:
 			p.mu.Lock()
-			defer p.mu.Unlock()
-			if to.removeWaiter(turn) {
-				return nil, until, ErrCrowd
-			}
-			return <-turn, until, nil
+			return s, movedDeadline(time.Now()), nil
+		case <-time.After(left):
+		case <-p.o.Closing:
+			closing = true
 		}
+		p.mu.Lock()
+		if left = min(time.Until(to.lastMoved().Add(stallLimit)), time.Until(limit)); left > 0 && !closing {
+			continue
+		}
+		if to.removeWaiter(turn) {
+			return nil, movedDeadline(to.lastMoved()), ErrCrowd
+		}
+		return <-turn, movedDeadline(time.Now()), nil // its turn came at the same moment
 	}
-}
-
-// expireWaiter removes a waiter whose time is over, or gives it more time. False means that it has its turn, or waits on.
-func (p *Pool) expireWaiter(to *peer, turn chan *stream, expiry *time.Timer) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if more := to.extension(); more > 0 {
-		expiry.Reset(more)
-		return false
-	}
-	return to.removeWaiter(turn)
 }
 
 // removeWaiter returns false if the waiter has just got its turn. The pool's lock is held.

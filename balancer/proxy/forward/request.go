@@ -50,6 +50,7 @@ const (
 type Request struct {
 	pool   *Pool
 	peer   string
+	limit  time.Time // of until
 	slow   time.Duration
 	client Client
 
@@ -62,9 +63,9 @@ type Request struct {
 	timer  *time.Timer
 }
 
-// Request prepares a request. The client waits until the given time; a peer counts as slow after the given duration.
-func (p *Pool) Request(peer string, until time.Time, slow time.Duration, c Client) *Request {
-	return &Request{pool: p, peer: peer, until: until, slow: slow, client: c}
+// Request prepares a request. A peer counts as slow after the given duration.
+func (p *Pool) Request(peer string, d Deadline, slow time.Duration, c Client) *Request {
+	return &Request{pool: p, peer: peer, until: d.Until, limit: d.Limit, slow: slow, client: c}
 }
 
 // OverIdle sends the request on an idle stream and does not block; false means that no stream is idle.
@@ -80,7 +81,7 @@ func (q *Request) OverIdle() bool {
 // OverNew sends the request on a new stream, or on a stream that becomes free meanwhile. It blocks.
 func (q *Request) OverNew() {
 	for q.enter(waiting, nil) {
-		free, until, err := q.pool.wait(q.peer, q.Deadline())
+		free, until, err := q.pool.wait(q.peer, Deadline{q.Until(), q.limit})
 		q.mu.Lock()
 		q.until = until
 		q.mu.Unlock()
@@ -97,8 +98,8 @@ func (q *Request) OverNew() {
 	}
 }
 
-// Deadline returns until when the client waits. It moves by the time that the request has waited for a stream in a burst.
-func (q *Request) Deadline() time.Time {
+// Until returns how long the client waits. It moves by the time that the request has waited for a stream in a burst.
+func (q *Request) Until() time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.until
