@@ -37,10 +37,11 @@ linters:
       # A test has its table of cases in it, so its file may have 600 lines and its function 100.
       - { path: _test\.go$, text: "file length is ([45][0-9][0-9]|600) lines" }
       - { path: _test\.go$, text: "lines per function exceeded; max 58 but got ([5-8][0-9]|9[0-8])$" }
-      - { linters: [revive], text: "exported const" } # one comment may describe several
-      - { path: ^balancer/sim/cell\.go$, text: "exported type Speeds" } # a comment of the first release
+      - { text: "exported const", source: '^\t' } # in a group, one comment may describe several
+      - { text: "^exported: comment on exported (const Self|type Speeds)", linters: [revive] } # they begin with the name and a mark
       # These variables are constants in all but name, or belong to tests.
-      - { path: (_test|/metrics|^node/api/operations)\.go$|^e2e/, linters: [gochecknoglobals] }
+      - { path: _test\.go$|^e2e/, linters: [gochecknoglobals] }
+      - { path: /metrics\.go$|^node/api/operations\.go$, linters: [gochecknoglobals], source: '= \S+{|bridgeOnce' }
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -27,8 +27,8 @@ TEST  := NODE_EXTRA_CA_CERTS= $(PLAIN) test -trimpath -vet=off
 SUITES := $(patsubst %/suite_test.go,./%,$(wildcard e2e/*/suite_test.go))
 LONG   := $(patsubst %/suite_test.go,./%,$(wildcard e2e/long/*/suite_test.go))
 
-# packagesBut lists all packages but the given ones.
-packagesBut = $$($(GO) list ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(p:./%=%)$$'))
+# packagesBut lists all packages but the given ones. Without -e, one package with an error would empty the list.
+packagesBut = $$($(GO) list -e ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(p:./%=%)$$'))
 
 # The slowest packages are named first, so that nobody waits for them alone at the end. The suites have no short tests to link.
 test: ## the short tests, from Go's test cache where nothing has changed; needs no root and installs nothing
@@ -72,8 +72,9 @@ lint: bin/golangci-lint
 	.ci/lint/run ./... $(LONG)
 
 fuzz: ## every fuzz target in turn, for FUZZTIME each
-	@set -e; for pkg in $$($(GO) list ./...); do \
-	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
+	@set -e; for pkg in $$($(GO) list -e ./...); do \
+	  targets=$$($(GO) test -list '^Fuzz' $$pkg); \
+	  for target in $$(echo "$$targets" | grep '^Fuzz'); do \
 	    echo "== $$pkg $$target"; $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s $$pkg; \
 	  done; \
 	done

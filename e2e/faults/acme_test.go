@@ -69,7 +69,7 @@ func TestCertificatesByACME(t *testing.T) {
 	begun := time.Now()
 	lab.Eventually(t, 2*time.Minute, func() error {
 		for site := range sites {
-			for _, n := range others {
+			for _, n := range nodes {
 				if err := servesSite(l, n.Host, site); err != nil {
 					return fmt.Errorf("%s at %s: %w", site, n.Name, err)
 				}

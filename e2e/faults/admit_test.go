@@ -35,11 +35,12 @@ func TestServersWithoutTheKey(t *testing.T) {
 	if r := other.Must("admit"); !strings.Contains(r.Out, "h3") || strings.Contains(r.Out, first) {
 		t.Errorf("who waits:\n%s", r.Out)
 	}
-	wrong := "2222-2222-2222"
+	wrong, begun := "2222-2222-2222", time.Now()
 	if r := other.Run("admit", wrong); r.Code != 1 || !strings.Contains(r.Err, wrong) {
 		t.Errorf("a wrong code: exit %d, %s", r.Code, r.Err)
 	}
-	suite.Measured(t, 33, "wrong code: refused")
+	suite.CheckTime(t, "the wrong code was refused", time.Since(begun), 2*time.Second)
+	suite.Measured(t, 33, "wrong code: %.1f s", time.Since(begun).Seconds())
 	if r := other.Must("admit", first); !strings.Contains(r.Out, "h3") {
 		t.Errorf("%s", r.Out)
 	}

@@ -105,6 +105,7 @@ func comeBack(t *testing.T, l *lab.Lab, nodes []*lab.Node, join string) {
 		if err := nodes[2].Stop(20 * time.Second); err != nil {
 			t.Fatal(err)
 		}
+		identity := suite.ReadIdentity(t, nodes[2])
 		moved := l.Host(4).Prepare("-join", join, "-node", "h3", "-data-dir", nodes[2].Dir)
 		moved.Restart()
 		took := lab.Eventually(t, 10*time.Second, func() error {
@@ -119,6 +120,9 @@ func comeBack(t *testing.T, l *lab.Lab, nodes []*lab.Node, join string) {
 			}
 			return fmt.Errorf("members %+v", s.Members)
 		})
+		if now := suite.ReadIdentity(t, nodes[2]); now != identity {
+			t.Errorf("its identity was %s, and is %s", identity, now)
+		}
 		suite.Measured(t, 53, "a voter again after %.1f s", took.Seconds())
 		nodes[2] = moved
 	})

@@ -10,6 +10,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
 )
 
@@ -42,6 +43,18 @@ func TestExpressBehindGuards(t *testing.T) {
 					}
 				}
 			}
+		}
+	}
+}
+
+// Node.js refuses new streams on a connection with 10 MB of unread answers, and ends one after 1,000 resets.
+func TestGRPCClientsOfANodeWorker(t *testing.T) {
+	lab.Beside(t)
+	s := suite.NewTLSSite(t, lab.New(t, 2), "calls.js", "-protocol", "grpc", "-i", "1")
+	for _, n := range s.Nodes {
+		out, err := s.Nodes[0].Command("node", lab.App(t, "calls.js"), n.IP).CombinedOutput()
+		if want := "beside slow readers: 0,0\nbeside resets: open\nof 300 clients: 0\n"; err != nil || string(out) != want {
+			t.Errorf("%s: %v\n%s", n.Name, err, out)
 		}
 	}
 }

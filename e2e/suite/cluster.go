@@ -2,6 +2,8 @@ package suite
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -156,4 +158,14 @@ func AwaitOutput(t *testing.T, n *lab.Node, want, verb string, args ...string) {
 		}
 		return nil
 	})
+}
+
+// ReadIdentity returns the file in which a server keeps its identity.
+func ReadIdentity(t *testing.T, n *lab.Node) string {
+	t.Helper()
+	raw, err := os.ReadFile(filepath.Join(n.Dir, "identity.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(raw)
 }

@@ -16,6 +16,9 @@ var (
 	update = flag.Bool("update", false, "write the results into e2e/FAULTS.md and e2e/CLUSTER50.md")
 )
 
+// Times is how often the suite address repeats each fault. It is here because both folders of that suite get the same flags.
+var Times = flag.Int("times", 20, "how often each fault of an address is repeated")
+
 // Full reports whether tests run at their full size.
 func Full() bool { return *long }
 

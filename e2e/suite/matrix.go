@@ -1,8 +1,11 @@
 package suite
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,26 +26,34 @@ var matrix = struct {
 	results map[int][]string // by row, while the row's test runs
 }{results: make(map[int][]string)}
 
-// Covers says which rows of e2e/FAULTS.md a top-level test measures. With -long -update their results are replaced when the test
-// ends, so that a test that fails early leaves no result of a former run behind.
+// Covers says which rows of e2e/FAULTS.md a top-level test measures. With -long -update they count as failed until the test has
+// ended, so that neither a panic nor Ctrl-C leaves the result of a former run behind.
 func Covers(t *testing.T, rows ...int) {
+	page := lab.Path(t, "e2e/FAULTS.md")
 	matrix.mu.Lock()
 	defer matrix.mu.Unlock()
+	former := make(map[int]string)
+	write := func(row int, result string) (old string) {
+		if !Updating() {
+			return ""
+		}
+		old, err := swapResult(page, row, result)
+		if err != nil {
+			t.Error(err)
+		}
+		return old
+	}
 	for _, row := range rows {
 		matrix.results[row] = nil
+		former[row] = write(row, failedMark)
 	}
 	t.Cleanup(func() {
 		matrix.mu.Lock()
 		defer matrix.mu.Unlock()
-		failed := t.Failed()
+		// The testing package runs cleanups before it marks a test that panics as failed.
+		failed := t.Failed() || bytes.Contains(debug.Stack(), []byte("\npanic("))
 		for _, row := range rows {
-			result := joinResults(matrix.results[row], failed)
-			if result == "" || !Updating() { // "" = skipped
-				continue
-			}
-			if err := writeResult(lab.Path(t, "e2e/FAULTS.md"), row, result); err != nil {
-				t.Error(err)
-			}
+			write(row, cmp.Or(joinResults(matrix.results[row], failed), former[row])) // a skipped test has no result
 		}
 	})
 }
@@ -71,8 +82,10 @@ func CheckTime(t *testing.T, what string, took, limit time.Duration) {
 	}
 }
 
-// Updating reports whether this run writes the pages of results.
-func Updating() bool { return *update && Full() }
+// Updating reports whether this run writes the pages of results. A run of some subtests does not: it has parts of results.
+func Updating() bool {
+	return *update && Full() && !strings.Contains(testFlag("run")+testFlag("skip"), "/")
+}
 
 // joinResults makes the cell of a row. A failure anywhere in a test marks all its rows, as they share one cluster.
 func joinResults(parts []string, failed bool) string {
@@ -82,17 +95,18 @@ func joinResults(parts []string, failed bool) string {
 	return strings.Join(parts, "; ")
 }
 
-// writeResult replaces the last cell of a row. The page itself is the list of faults and promises.
-func writeResult(page string, row int, result string) error {
+// swapResult replaces the last cell of a row, and returns what it held. The page itself is the list of faults and promises.
+func swapResult(page string, row int, result string) (old string, err error) {
 	raw, err := os.ReadFile(page)
 	if err != nil {
-		return err
+		return "", err
 	}
 	lines := strings.Split(string(raw), "\n")
 	i := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "| "+strconv.Itoa(row)+" | ") })
 	if i < 0 {
-		return fmt.Errorf("%s has no row %d: add the fault and the promise", page, row)
+		return "", fmt.Errorf("%s has no row %d: add the fault and the promise", page, row)
 	}
-	lines[i] = lines[i][:strings.LastIndex(lines[i], " | ")] + " | " + result + " |"
-	return os.WriteFile(page, []byte(strings.Join(lines, "\n")), 0o644)
+	cell := strings.LastIndex(lines[i], " | ") + len(" | ")
+	old, lines[i] = strings.TrimSuffix(lines[i][cell:], " |"), lines[i][:cell]+result+" |"
+	return old, os.WriteFile(page, []byte(strings.Join(lines, "\n")), 0o644)
 }

@@ -2,7 +2,6 @@ package address
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -19,13 +18,11 @@ import (
 	"meshnode/e2e/suite"
 )
 
-var times = flag.Int("times", 20, "how often each fault is repeated")
-
 // addressRounds returns how often each fault is repeated.
 func addressRounds(t *testing.T) int {
 	t.Helper()
 	lab.Alone(t)
-	return *times
+	return *suite.Times
 }
 
 func timesText(all []time.Duration) string {

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ func TestClockJumps(t *testing.T) {
 	suite.Ready(t, nodes[0], 6, 20*time.Second)
 	c := &five{Lab: l, t: t, nodes: nodes, where: traffic.Owners(t, nodes[0])}
 	leader, rest := leads(t, nodes)
+	failed, sent := 0, 0
 	for _, who := range []struct {
 		name string
 		node *lab.Node
@@ -35,16 +37,22 @@ func TestClockJumps(t *testing.T) {
 		asks bool // it is a node, which is asked what it says of the clocks
 	}{{"a follower", rest[0], rest[0].Inner(), true}, {"the leader", leader, leader.Inner(), true}, {"a worker", rest[1], pidOf(t, rest[1], "web"), false}} {
 		for _, jump := range jumps() {
-			c.clockJump(t, who.name, who.pid, jump, who.asks)
+			warnOf := ""
+			if who.asks {
+				warnOf = who.node.Name
+			}
+			f, n := c.clockJump(t, who.name, who.pid, jump, warnOf)
+			failed, sent = failed+f, sent+n
 		}
 		if now := who.node.Inner(); who.asks && now != who.pid {
 			t.Errorf("%s: the node process was %d and is %d", who.name, who.pid, now)
 		}
 	}
+	suite.Measured(t, 46, "%d of %d requests failed", failed, sent)
 }
 
-// clockJump has one process's clock be off for a while.
-func (c *five) clockJump(t *testing.T, who string, pid int, jump time.Duration, asks bool) {
+// clockJump has one process's clock be off for a while. Each server must then warn of the one that is named, if one is.
+func (c *five) clockJump(t *testing.T, who string, pid int, jump time.Duration, warnOf string) (failed, sent int) {
 	t.Helper()
 	before := suite.PidsOf(t, c.nodes[0])
 	err := lab.JumpClock(pid, jump)
@@ -63,15 +71,15 @@ func (c *five) clockJump(t *testing.T, who string, pid int, jump time.Duration, 
 		}
 	}
 	warned := ""
-	if asks {
+	if warnOf != "" {
 		lab.Eventually(t, 5*time.Second, func() error {
 			for _, n := range c.nodes {
 				s, err := n.Status()
 				if err != nil {
 					return err
 				}
-				if warned = warningWith(s, "clock"); warned == "" {
-					return errors.New(n.Name + " does not warn of the clock")
+				if warned = warningWith(s, "clock"); !strings.Contains(warned, warnOf) {
+					return fmt.Errorf("%s does not warn of the clock of %s: %q", n.Name, warnOf, warned)
 				}
 			}
 			return nil
@@ -101,7 +109,7 @@ func (c *five) clockJump(t *testing.T, who string, pid int, jump time.Duration, 
 	}
 	t.Logf("%s %s: %d of %d requests failed, members seen %v, the leader changed %d times, %d workers replaced by the clock; status: %q",
 		who, jump, f, n, states, elections, restarts, warned)
-	suite.Measured(t, 46, "%s, %+.0f h: %d failed", who, jump.Hours(), f)
+	return f, n
 }
 
 // pidOf is the process of the worker of an app on a server.

@@ -32,14 +32,18 @@ type large struct {
 func TestLargeClusters(t *testing.T) {
 	suite.Covers(t, 58)
 	var table []string
+	measured := 0
 	for _, size := range []int{50, 20} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			c := &large{t: t, size: size, l: lab.NewRouted(t, size)}
 			c.run()
 			table = append(table, c.rows...)
+			measured++
 		})
 	}
-	write(t, table)
+	if measured == 2 { // a part of the sizes must not replace the table
+		write(t, table)
+	}
 }
 
 func (c *large) run() {
@@ -285,7 +289,7 @@ func (c *large) join() {
 func write(t *testing.T, rows []string) {
 	t.Helper()
 	path := lab.Path(t, "e2e/CLUSTER50.md")
-	if !suite.Updating() || t.Failed() {
+	if !suite.Updating() {
 		return
 	}
 	raw, err := os.ReadFile(path)

@@ -296,6 +296,9 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 	}
 	failed = append(failed, lost...)
 	a, b := p99(quiet), p99(hostile)
+	if opened < e.half*9/10 {
+		t.Errorf("only %d of %d half-open clients have connected", opened, e.half)
+	}
 	if len(failed) > 0 {
 		t.Errorf("%d honest requests failed: %v", len(failed), errors.Join(failed[:min(len(failed), 5)]...))
 	}

@@ -193,9 +193,11 @@ func unfinished(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	var open []net.Conn
 	for i := range 1500 {
 		c, err := l.Dial(nodes[i%len(nodes)].IP+":7946", time.Now().Add(2*time.Second))
-		if err == nil {
-			open = append(open, c)
+		if err != nil {
+			t.Errorf("stream %d: %v", i+1, err)
+			break
 		}
+		open = append(open, c)
 	}
 	time.Sleep(6 * time.Second) // longer than a handshake may take
 	for _, c := range open {

@@ -42,7 +42,7 @@ func idle(t *testing.T, count int, args ...string) {
 	}
 	fresh() // what grows with the first requests has grown
 	calm := fresh()
-	before := usage(nodes)
+	before, first := usage(nodes), nodes[0].Usage()
 	held, failed := hold(l, nodes, count)
 	defer func() {
 		for _, c := range held {
@@ -50,6 +50,7 @@ func idle(t *testing.T, count int, args ...string) {
 		}
 	}()
 	after := usage(nodes)
+	onFirst := nodes[0].Usage().Files - first.Files
 	busy := fresh()
 	bytes, files := float64(after.RSS-before.RSS)/float64(len(held)), float64(after.Files-before.Files)/float64(len(held))
 	t.Logf("%s: %d held, %d failed; on both servers together %.1f KB and %.2f descriptors each of the node's own; "+
@@ -57,9 +58,8 @@ func idle(t *testing.T, count int, args ...string) {
 		t.Name(), len(held), len(failed), bytes/1024, files, busy.P99, calm.P99, busy.Failed, busy.Sent)
 	suite.Measured(t, 43, "%d in mode %s: %.1f KB and %.1f descriptors each, p99 %.0f ms (before %.0f)",
 		len(held), path.Base(t.Name()), bytes/1024, files, busy.P99, calm.P99)
-	// A connection that crosses to the other server has a relay on both.
-	if bytes > 10<<10 || files > 4 {
-		t.Errorf("each connection costs %.0f bytes and %.1f descriptors", bytes, files)
+	if most := max(onFirst, after.Files-before.Files-onFirst); bytes > 10<<10 || most > 2*len(held) {
+		t.Errorf("each of %d connections costs %.0f bytes, and one server needs %d descriptors", len(held), bytes, most)
 	}
 	if len(failed) > 0 {
 		t.Errorf("%d failed, the first: %v", len(failed), failed[0])

@@ -53,6 +53,11 @@ func TestOverloadIsOverSoon(t *testing.T) {
 		t.Errorf("the workers were %v and are %v", before, now)
 	}
 	nodes[0].Voters(5*time.Second, 3, 3)
+	for _, n := range nodes {
+		if line := suite.LineWith(n.Output(), "member failed"); line != "" {
+			t.Errorf("%s has declared a server dead: %s", n.Name, line)
+		}
+	}
 	suite.Measured(t, 61, "2 s later %d lost, p99 %.0f ms (before %.0f)", after.Failed, after.P99, calm.P99)
 }
 

@@ -2,8 +2,6 @@ package faults
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -52,7 +50,7 @@ func TestPowerCut(t *testing.T) {
 }
 
 func (p *powered) one(t *testing.T, who string, victim *lab.Node, rest []*lab.Node) {
-	before := selfOf(t, victim)
+	before := suite.ReadIdentity(t, victim)
 	where := traffic.Owners(t, rest[0])
 	streams := doors(rest, 60)
 	w := startWriter(rest)
@@ -72,7 +70,7 @@ func (p *powered) one(t *testing.T, who string, victim *lab.Node, rest []*lab.No
 		back = time.Since(begun)
 		time.Sleep(2 * time.Second)
 	})
-	w.stop()
+	w.stop(t)
 	traffic.Tell(t, streams, where)
 	for _, s := range streams {
 		for _, f := range slices.Concat(s.Kept.Failures, s.Fresh.Failures) {
@@ -84,7 +82,7 @@ func (p *powered) one(t *testing.T, who string, victim *lab.Node, rest []*lab.No
 	for _, n := range append(rest, victim) {
 		lab.Eventually(t, 10*time.Second, func() error { return w.holds(n) })
 	}
-	if after := selfOf(t, victim); after != before {
+	if after := suite.ReadIdentity(t, victim); after != before {
 		t.Errorf("it was %s, and is %s", before, after)
 	}
 	if back > 10*time.Second {
@@ -104,7 +102,7 @@ func (p *powered) all(t *testing.T, nodes []*lab.Node) {
 		w := startWriter(nodes)
 		time.Sleep(2 * time.Second)
 		p.cut(t, nodes...)
-		w.stop()
+		w.stop(t)
 		acked, open = acked+w.acked, open+w.open
 		begun := time.Now()
 		for _, n := range nodes {
@@ -141,14 +139,4 @@ func (p *powered) cut(t *testing.T, nodes ...*lab.Node) {
 		n.Kill()
 		p.disks[n].Again()
 	}
-}
-
-// selfOf is the identity of a server, as it stands in its data folder.
-func selfOf(t *testing.T, n *lab.Node) string {
-	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(n.Dir, "identity.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(raw)
 }

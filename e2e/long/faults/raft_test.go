@@ -180,6 +180,9 @@ func TestHostileRaft(t *testing.T) {
 			said += " " + n.Name
 		}
 	}
+	if said == "" {
+		t.Error("no server has logged a refusal, so the messages may never have arrived")
+	}
 	t.Logf("%s; logged by%s", end, said)
 	suite.Measured(t, 37, "%d of %d messages refused", refused-outside, asked-outside)
 }

@@ -63,7 +63,7 @@ func TestRestartsInTurn(t *testing.T) {
 		time.Sleep(time.Second)
 	}
 	took := time.Since(begun)
-	w.stop()
+	w.stop(t)
 	sent, failed, _ := requests.Stop()
 	for i, f := range failed {
 		if i < 10 {
@@ -115,9 +115,13 @@ func startWriter(nodes []*lab.Node) *writer {
 	return w
 }
 
-func (w *writer) stop() {
+func (w *writer) stop(t *testing.T) {
+	t.Helper()
 	w.cancel()
 	w.done.Wait()
+	if w.acked == 0 {
+		t.Errorf("no change was acknowledged, so none can be lost; the last: %s", w.last)
+	}
 }
 
 // holds is an error while a server has another value than the writer left.

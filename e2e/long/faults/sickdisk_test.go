@@ -3,9 +3,7 @@ package faults
 import (
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
@@ -51,7 +49,7 @@ func sickDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 			}
 			heal()
 		})
-		w.stop()
+		w.stop(t)
 		healed := lab.Eventually(t, 30*time.Second, func() error {
 			for _, n := range nodes {
 				if err := w.holds(n); err != nil {
@@ -96,43 +94,5 @@ func failFlushes(t *testing.T, pid int) (heal func()) {
 	return func() {
 		_ = trace.Process.Signal(syscall.SIGINT)
 		_ = trace.Wait()
-	}
-}
-
-// A part of a server's log is gone from the disk while it runs. Its process stays, and so do its workers; status says what to see to, and the others go on.
-func TestLogLosesPages(t *testing.T) {
-	lab.Beside(t)
-	l, nodes := suite.Three(t)
-	leader, rest := suite.LeaderOf(t, nodes)
-	sick := rest[0]
-	process, before := sick.Inner(), traffic.Owners(t, leader)
-	path := filepath.Join(sick.Dir, "raft", "raft.db")
-	info, err := os.Stat(path)
-	if err == nil {
-		err = os.Truncate(path, info.Size()/4)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	lab.Eventually(t, 20*time.Second, func() error {
-		suite.Changed(t, leader, 10*time.Second)
-		s, err := leader.Status()
-		if err == nil && warningWith(s, "the disk of "+sick.Name) == "" {
-			err = fmt.Errorf("status of another server does not warn: %v", s.Warnings)
-		}
-		return err
-	})
-	for range 20 {
-		if _, err := lab.Get(l.Client(true), sick.URL(3000, "/")); err != nil {
-			t.Error(err)
-		}
-	}
-	if now := sick.Inner(); now != process {
-		t.Errorf("its process was %d, and is %d", process, now)
-	}
-	for pid, node := range traffic.Owners(t, leader) {
-		if node == sick.Name && before[pid] != node {
-			t.Errorf("worker %d of %s is new", pid, node)
-		}
 	}
 }

@@ -30,8 +30,8 @@ func TestSlowClients(t *testing.T) {
 	for _, v := range []struct {
 		at             *lab.Node
 		port, how, end string
-	}{{n, ":3000", "on connections that the app has itself", who}, {door, ":3000", "on connections that are passed on", who},
-		{n, ":80", "at the port of all sites", "a head may take 10 s, and a body 60 s without a byte"}} {
+	}{{n, ":3000", "at the worker", who}, {door, ":3000", "forwarded", who},
+		{n, ":80", "at a site", "a head may take 10 s, and a body 60 s without a byte"}} {
 		at := v.at
 		honest := ask{"tcp", at.IP + v.port, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"}
 		var quiet, slow []time.Duration
@@ -49,6 +49,9 @@ func TestSlowClients(t *testing.T) {
 			time.Sleep(time.Second) // the connections' ends
 		}
 		a, b := p99(quiet), p99(slow)
+		if most < slowClients {
+			t.Errorf("%s: only %d slow clients have connected", at.Name, most)
+		}
 		if len(failed) > 0 {
 			t.Errorf("%s: %d honest requests failed, the first: %v", at.Name, len(failed), failed[0])
 		}

@@ -1,0 +1,62 @@
+package suite
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"meshnode/e2e/fixture"
+)
+
+var ending = flag.String("ending", "", "how TestRow ends")
+
+// TestRow is the test that TestRecordedResults runs in a process of its own.
+func TestRow(t *testing.T) {
+	if *ending == "" {
+		t.Skip("TestRecordedResults runs it")
+	}
+	Covers(t, 1)
+	switch *ending {
+	case "skip":
+		t.SkipNow()
+	case "fail early":
+		t.FailNow()
+	}
+	Measured(t, 1, "new")
+	switch *ending {
+	case "fail late":
+		t.Fail()
+	case "panic":
+		panic("planted")
+	case "exit":
+		os.Exit(3)
+	}
+}
+
+func TestRecordedResults(t *testing.T) {
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ ending, run, want string }{
+		{"pass", "TestRow", "new"},
+		{"pass", "TestRow/part", "old"},
+		{"skip", "TestRow", "old"},
+		{"fail early", "TestRow", "**failed**"},
+		{"fail late", "TestRow", "**failed**; new"},
+		{"panic", "TestRow", "**failed**; new"},
+		{"exit", "TestRow", "**failed**"},
+	} {
+		const page = "| 10 | other | promise | old |\n| 1 | fault | promise | RESULT |\n"
+		dir := fixture.WriteFiles(t, map[string]string{"go.mod": "", "e2e/FAULTS.md": strings.Replace(page, "RESULT", "old", 1)})
+		test := exec.Command(program, "-test.run", c.run, "-long", "-update", "-ending", c.ending)
+		test.Dir = dir
+		out, _ := test.CombinedOutput() // most of them fail
+		if got, err := os.ReadFile(filepath.Join(dir, "e2e/FAULTS.md")); string(got) != strings.Replace(page, "RESULT", c.want, 1) {
+			t.Errorf("%s of %s: want %q in\n%s%v\n%s", c.ending, c.run, c.want, got, err, out)
+		}
+	}
+}
