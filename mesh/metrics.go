@@ -23,6 +23,7 @@ const (
 	reasonMessage      = "message"       // a user message that cannot be read
 	reasonStreams      = "streams"       // a stream of a peer beyond the bound
 	reasonPackets      = "packets"       // a packet, because memberlist did not keep up
+	reasonAltered      = "altered"       // a packet in an encryption that no node uses
 	reasonApps         = "apps"          // apps of our own record beyond MaxApps or MaxAppName
 )
 
@@ -30,6 +31,7 @@ const (
 type meter struct {
 	sink    *metrics.Metrics
 	packets atomic.Uint64 // packets dropped since the last flush
+	altered atomic.Uint64 // likewise, for reasonAltered
 }
 
 func (m *meter) refused(reason string, n int) {
@@ -47,6 +49,7 @@ func (m *meter) redial() {
 // flush publishes the gauges and what has been counted since the last flush.
 func (m *meter) flush(members []Member, links int) {
 	m.refused(reasonPackets, int(m.packets.Swap(0)))
+	m.refused(reasonAltered, int(m.altered.Swap(0)))
 	if m.sink == nil {
 		return
 	}

@@ -24,9 +24,14 @@ const (
 	packetErrors = 10 * time.Millisecond // pause after a failed read
 )
 
+// paddedEncryption is the first byte of a packet in memberlist's oldest encryption, which no node sends. That byte is not
+// authenticated: memberlist takes a copy of a real packet with this one for padded, cuts it by its last byte, and panics.
+const paddedEncryption = 0
+
 // transport carries memberlist's packets and streams over the peer port.
 type transport struct {
 	packets   net.PacketConn
+	encrypted bool
 	marks     *Marks
 	listener  net.Listener
 	dial      Dialer
@@ -62,7 +67,8 @@ var _ memberlist.NodeAwareTransport = (*transport)(nil)
 func newTransport(o Options, m *meter, logger hclog.Logger) *transport {
 	t := &transport{
 		packets: o.Packets, marks: NewMarks(o.Packets), listener: o.GossipListener, dial: o.DialGossip, meter: m, log: logger,
-		packetCh: make(chan *memberlist.Packet, packetQueue), streamCh: make(chan net.Conn),
+		encrypted: o.Key != nil,
+		packetCh:  make(chan *memberlist.Packet, packetQueue), streamCh: make(chan net.Conn),
 		inbound: newOpenStreams(maxInbound), outbound: newOpenStreams(maxOutbound), dials: watchedDials{errs: make(map[string]*watchedDial)},
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -163,6 +169,10 @@ func (t *transport) readPackets() {
 			continue
 		}
 		if n == 0 || t.marks.Take(buf[:n]) {
+			continue
+		}
+		if t.encrypted && buf[0] == paddedEncryption {
+			t.meter.altered.Add(1)
 			continue
 		}
 		select {
