@@ -27,7 +27,6 @@ func (s *Server) queue(c *conn) bool {
 		c.state = connQueued
 		c.until = w.Since().Add(c.picker.Settings().QueueTimeout)
 	}
-	c.tried = nil                                                 // who refused it may have room now
 	t.w, t.alarm = w, time.AfterFunc(time.Until(c.until), t.call) // only the first in the queue has to look by itself
 	return true
 }
@@ -97,6 +96,10 @@ func (t *queueEntry) look() {
 	}
 	c := t.c
 	r, err := c.pick(t.w)
+	if err != nil && len(c.tried) > 0 { // who refused it may have room now, but comes last: it may be the best choice and fail each time
+		c.tried = nil
+		r, err = c.pick(t.w)
+	}
 	left, closing := time.Until(c.until), false
 	select {
 	case <-c.s.closing:

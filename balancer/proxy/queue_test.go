@@ -1,12 +1,16 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"meshnode/balancer"
 )
@@ -143,4 +147,38 @@ func (h held) open(t *testing.T) {
 	if _, err := io.ReadFull(h, make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// A peer that cannot be dialed for lack of ports is not to blame, and stays the best choice. A client that has tried it gets the
+// worker here, although others wait too.
+func TestQueueDoesNotInsistOnAPeer(t *testing.T) {
+	b := newBench(t)
+	n := b.node("a", Options{DialPeer: func(context.Context, string) (net.Conn, error) { return nil, unix.EADDRNOTAVAIL }})
+	n.workers(b.passing("a/w1", accepts, echo))
+	for range 20 { // so the idle peer is cheaper
+		held{n.connect()}.open(t)
+	}
+	p := n.bal.Picker(app)
+	first, err := p.Wait(time.Now(), false, func() {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.SetComing("a/w1", 0, 1000, time.Now()) // the worker is overloaded, so clients queue
+	var waiting []*net.TCPConn
+	for range 100 {
+		waiting = append(waiting, n.connect())
+	}
+	n.waiting(1 + len(waiting))
+	n.hears("b")
+	p.Leave(first, false)
+	var wg sync.WaitGroup
+	for _, c := range waiting {
+		wg.Go(func() {
+			_, _ = c.Write([]byte("x")) // the read has the same error
+			if _, err := c.Read(make([]byte, 1)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
 }
