@@ -163,7 +163,7 @@ func (l *Loop) run() {
 	events := make([]unix.EpollEvent, eventsAtOnce)
 	var rush rush
 	for {
-		n := l.wait(events, l.timeout(), rush.brisk)
+		n := l.wait(events, l.timeout(), rush.brisk, l.slots.used)
 		l.now = int64(time.Since(l.start))
 		rush.count(n, l.now)
 		for i := range events[:n] {

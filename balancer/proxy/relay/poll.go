@@ -61,9 +61,13 @@ func (p *poll) leave() {
 // heldMost is how long a loop sleeps with its place in the scheduler, in milliseconds.
 const heldMost = 5
 
+// maxEntering is the number of relays up to which a loop returns to Go's poller. The kernel checks each descriptor of an epoll
+// that is added to another one, for a microsecond: with 7,000 relays the loop stood still for 10 to 25 ms at each return.
+const maxEntering = 500
+
 // wait returns how many events there are, after so many milliseconds at the latest; -1 = never. It may return early with none. brisk: something comes each
 // millisecond.
-func (p *poll) wait(events []unix.EpollEvent, limit int, brisk bool) (n int) {
+func (p *poll) wait(events []unix.EpollEvent, limit int, brisk bool, relays int) (n int) {
 	if brisk && p.file != nil {
 		p.leave()
 		// This thread may be the one that has waited in Go's poller. Unless another takes over, no goroutine hears of its
@@ -75,8 +79,8 @@ func (p *poll) wait(events []unix.EpollEvent, limit int, brisk bool) (n int) {
 		return nonblock.EpollWait(p.epoll, events, 0)
 	case brisk:
 		return nonblock.EpollWait(p.epoll, events, heldMost)
-	case p.file == nil && p.enter() != nil:
-		n, _ = unix.EpollWait(p.epoll, events, limit) // only a descriptor that is none could fail
+	case p.file == nil && (relays > maxEntering || p.enter() != nil):
+		n, _ = unix.EpollWait(p.epoll, events, limit) // a signal ends it early
 		return max(n, 0)
 	}
 	p.limit(limit)

@@ -1,0 +1,29 @@
+package relay
+
+import (
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Entering Go's poller costs time for each relay, so only a loop with few of them does it. Each still hears of its events.
+func TestOnlyASmallLoopEntersGosPoller(t *testing.T) {
+	for relays, enters := range map[int]bool{maxEntering: true, maxEntering + 1: false} {
+		p, err := newPoll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.close()
+		ready, err := unix.Eventfd(1, unix.EFD_CLOEXEC)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Close(ready)
+		if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, ready, &unix.EpollEvent{Events: unix.EPOLLIN}); err != nil {
+			t.Fatal(err)
+		}
+		if n := p.wait(make([]unix.EpollEvent, 1), -1, false, relays); n != 1 || (p.file != nil) != enters {
+			t.Errorf("%d relays: %d events, in Go's poller: %v", relays, n, p.file != nil)
+		}
+	}
+}
