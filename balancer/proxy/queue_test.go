@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -159,26 +158,21 @@ func TestQueueDoesNotInsistOnAPeer(t *testing.T) {
 		held{n.connect()}.open(t)
 	}
 	p := n.bal.Picker(app)
-	first, err := p.Wait(time.Now(), false, func() {})
-	if err != nil {
-		t.Fatal(err)
+	addWaiter := func() *balancer.Waiter {
+		w, err := p.Wait(time.Now(), false, func() {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return w
 	}
+	ahead := addWaiter()
 	p.SetComing("a/w1", 0, 1000, time.Now()) // the worker is overloaded, so clients queue
-	var waiting []*net.TCPConn
-	for range 100 {
-		waiting = append(waiting, n.connect())
-	}
-	n.waiting(1 + len(waiting))
+	client := n.connect()
+	n.waiting(2)
+	defer p.Leave(addWaiter(), false)
 	n.hears("b")
-	p.Leave(first, false)
-	var wg sync.WaitGroup
-	for _, c := range waiting {
-		wg.Go(func() {
-			_, _ = c.Write([]byte("x")) // the read has the same error
-			if _, err := c.Read(make([]byte, 1)); err != nil {
-				t.Error(err)
-			}
-		})
+	p.Leave(ahead, false)
+	if got := ask(t, client, "x"); got != "x" {
+		t.Errorf("got %q", got)
 	}
-	wg.Wait()
 }
