@@ -110,7 +110,7 @@ func Open(o Options) (*Mesh, error) {
 		o.closeSockets()
 		return nil, fmt.Errorf("open the mesh: start gossip: %w", err)
 	}
-	m.transport.begin()
+	m.transport.begin(o.Key != nil)
 	m.wait.Go(func() { m.keeper.run(m.ctx) })
 	m.wait.Go(func() {
 		serveFeeds(m.ctx, o.LoadListener, &feeds{facts: facts, meter: m.meter, log: m.log, to: &m.report, asked: o.OnFollowed})

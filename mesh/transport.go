@@ -31,7 +31,6 @@ const paddedEncryption = 0
 // transport carries memberlist's packets and streams over the peer port.
 type transport struct {
 	packets   net.PacketConn
-	encrypted bool
 	marks     *Marks
 	listener  net.Listener
 	dial      Dialer
@@ -67,8 +66,7 @@ var _ memberlist.NodeAwareTransport = (*transport)(nil)
 func newTransport(o Options, m *meter, logger hclog.Logger) *transport {
 	t := &transport{
 		packets: o.Packets, marks: NewMarks(o.Packets), listener: o.GossipListener, dial: o.DialGossip, meter: m, log: logger,
-		encrypted: o.Key != nil,
-		packetCh:  make(chan *memberlist.Packet, packetQueue), streamCh: make(chan net.Conn),
+		packetCh: make(chan *memberlist.Packet, packetQueue), streamCh: make(chan net.Conn),
 		inbound: newOpenStreams(maxInbound), outbound: newOpenStreams(maxOutbound), dials: watchedDials{errs: make(map[string]*watchedDial)},
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -77,8 +75,8 @@ func newTransport(o Options, m *meter, logger hclog.Logger) *transport {
 
 // begin lets packets and streams in. It must come after memberlist has been created: memberlist would take a packet about an earlier process
 // of this node, if it came before its own first announcement, for the truth about itself, and tell the old metadata to everybody.
-func (t *transport) begin() {
-	t.wait.Go(t.readPackets)
+func (t *transport) begin(encrypted bool) {
+	t.wait.Go(func() { t.readPackets(encrypted) })
 	t.wait.Go(func() { acceptStreams(t.ctx, t.listener, t.log, t.take) })
 }
 
@@ -153,7 +151,7 @@ func (t *transport) Shutdown() error {
 }
 
 // readPackets hands packets to memberlist; those beyond the queue are dropped and counted, as a full socket buffer would drop them.
-func (t *transport) readPackets() {
+func (t *transport) readPackets(encrypted bool) {
 	buf := make([]byte, maxPacket)
 	for {
 		n, from, err := t.packets.ReadFrom(buf)
@@ -171,7 +169,7 @@ func (t *transport) readPackets() {
 		if n == 0 || t.marks.Take(buf[:n]) {
 			continue
 		}
-		if t.encrypted && buf[0] == paddedEncryption {
+		if encrypted && buf[0] == paddedEncryption {
 			t.meter.altered.Add(1)
 			continue
 		}
