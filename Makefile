@@ -15,7 +15,7 @@ build: ## one static binary, bin/meshnode
 help: ## this list
 	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-11s %s\n", $$1, $$2 }'
 
-demo: ## three nodes on 127.0.0.1-3 with a small app, until Ctrl-C
+demo: ## three nodes on this machine with a small app, until Ctrl-C
 	@$(GO) build -o bin/demo ./e2e/demo && exec bin/demo
 
 # Vet, fuzzing and the end-to-end tests share one build without cgo; only the race detector needs a second one.
@@ -31,7 +31,7 @@ LONG   := $(patsubst %/suite_test.go,./%,$(wildcard e2e/long/*/suite_test.go))
 packagesBut = $$($(GO) list -e ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(p:./%=%)$$'))
 
 # The slowest packages are named first, so that nobody waits for them alone at the end. The suites have no short tests to link.
-test: ## the short tests, from Go's test cache where nothing has changed; needs no root and installs nothing
+test: ## the short tests; needs no root and installs nothing
 	@$(TEST) -short -p 4 ./node/supervisor ./e2e/smoke $(call packagesBut,$(SUITES)); status=$$?; \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e but smoke$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
@@ -40,7 +40,7 @@ test: ## the short tests, from Go's test cache where nothing has changed; needs 
 # These have no goroutines for the race detector to watch, and the first is thirty times slower with it.
 SERIAL := ./balancer/sim ./e2e/arch
 
-test-all: format ## all tests of CI, with the race detector; as root. It installs what they need
+test-all: format ## all tests of CI; as root, and installs what they need
 	@status=0; left="$$(.ci/setup)" || status=1; \
 	race="-race"; cgo=1; case "$$left" in *"race detector"*) race=""; cgo=0;; esac; set -x; \
 	NODE_EXTRA_CA_CERTS= CGO_ENABLED=$$cgo $(GO) test $$race -trimpath -p 4 -vet=off -shuffle=on -timeout=$(TIMEOUT) \
@@ -50,11 +50,14 @@ test-all: format ## all tests of CI, with the race detector; as root. It install
 	{ set +x; } 2>/dev/null; if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	exit $$status
 
-suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); these exist: $(sort $(notdir $(SUITES) $(LONG)))))
+suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
+  run make test, make test-all, or one of: $(addprefix test-,$(sort packages $(notdir $(SUITES) $(LONG))))))
 
-test-%: ## the suites e2e/NAME and e2e/long/NAME at full size, as root; ONLY=regexp selects tests, ARGS adds flags
+test-%: ## one suite at full size, as root; takes ONLY=regexp and ARGS=flags
+	@only='$(value ONLY)'; sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' $(addsuffix /*_test.go,$(call suiteFolders,$*)) | \
+	  grep -qE "$${only%%/*}" || { echo "no test of the suite $* matches ONLY=$$only" >&2; exit 1; }
 	-@.ci/setup
-	$(TEST) -count=1 -timeout=0 -p 1 -v -run '$(ONLY)' $(call suiteFolders,$*) -long -update $(ARGS)
+	$(TEST) -count=1 -timeout=0 -p 1 -v -run '$(value ONLY)' $(call suiteFolders,$*) -long -update $(ARGS)
 
 check: format lint ## formatting, vet and the linter
 
@@ -104,7 +107,7 @@ ROUNDS ?= 2
 
 RUN_BENCH = $(GO) build -o bin/bench ./e2e/bench && exec bin/bench
 
-bench: e2e/bench/node_modules/.package-lock.json ## beside PM2; also bench-proxies, -restarts, -logs, -services: see docs/measurements.md
+bench: e2e/bench/node_modules/.package-lock.json ## beside PM2; docs/measurements.md has further benchmarks
 	$(RUN_BENCH) -rounds $(ROUNDS) -only "$(ONLY)" $(ARGS)
 
 bench-proxies: e2e/bench/node_modules/.package-lock.json
@@ -119,12 +122,12 @@ bench-logs: e2e/bench/node_modules/.package-lock.json
 bench-services:
 	$(TEST) -count=1 -timeout=$(TIMEOUT) -v -run '^$$' -bench '^BenchmarkPostgres$$' -benchtime 15x ./e2e/services
 
-sim: ## the policy in simulation, 4 to 1,000 nodes, into balancer/SIMULATION.md; some minutes
+sim: ## the balancing policy in simulation, into balancer/SIMULATION.md
 	$(GO) test ./balancer/sim -count=1 -timeout=60m -v -run '^TestWhole$$' -args -whole $(CURDIR)/balancer/SIMULATION.md
 
 PREFIX ?= /usr/local
 
-install: ## bin/meshnode with its man page and completions, below DESTDIR and PREFIX (/usr/local)
+install: ## the binary, man page and completions below PREFIX (/usr/local)
 	@[ -x $(BIN) ] || { echo "there is no $(BIN) yet; first run: make build" >&2; exit 1; }
 	deploy/packages/install.sh $(BIN) "$(DESTDIR)$(PREFIX)"
 
@@ -137,7 +140,7 @@ bin/packagers: .ci/packages/go.mod .ci/packages/go.sum
 	@echo "building the packagers, which takes some minutes the first time"
 	@mkdir -p $@ && cd .ci/packages && CGO_ENABLED=0 $(GO) build -trimpath -o $(CURDIR)/$@/ tool && touch $(CURDIR)/$@
 
-packages: bin/packagers ## of the last commit, for amd64 and arm64, into bin/packages: .deb, .rpm, npm, tarball, with SBOM and checksums
+packages: bin/packagers ## .deb, .rpm, npm and tarballs of the last commit, into bin/packages
 	GO="$(GO)" deploy/packages/build.sh bin/packages bin/packagers
 
 test-packages: packages

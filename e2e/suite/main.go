@@ -33,6 +33,7 @@ func Span(short, fully time.Duration) time.Duration {
 // Main runs a suite and removes what its tests shared. Under -short it runs nothing: package smoke has the short tests.
 func Main(m *testing.M) int {
 	if flag.Parse(); testing.Short() {
+		fmt.Println("skipped: -short leaves out this suite")
 		return 0
 	}
 	// Several clusters at a time would have too little of the processors that are left.
@@ -54,8 +55,8 @@ func MainLong(m *testing.M, takes time.Duration) int {
 	flag.Parse()
 	*long = true
 	limit, err := time.ParseDuration(testFlag("timeout"))
-	if err == nil && limit > 0 && limit < takes && testFlag("run")+testFlag("list") == "" && !testing.Short() {
-		fmt.Printf("this suite takes about %.0f minutes, and go test would end it after %s; add -timeout=0\n", takes.Minutes(), limit)
+	if err == nil && limit > 0 && limit <= takes && testFlag("list") == "" && !testing.Short() {
+		fmt.Printf("this suite takes up to %.0f minutes, and go test would end it after %s; add -timeout=0\n", takes.Minutes(), limit)
 		return 1
 	}
 	return Main(m)

@@ -53,7 +53,11 @@ func Covers(t *testing.T, rows ...int) {
 		// The testing package runs cleanups before it marks a test that panics as failed.
 		failed := t.Failed() || bytes.Contains(debug.Stack(), []byte("\npanic("))
 		for _, row := range rows {
-			write(row, cmp.Or(joinResults(matrix.results[row], failed), former[row])) // a skipped test has no result
+			result := joinResults(matrix.results[row], failed)
+			if t.Skipped() && !failed {
+				result = former[row]
+			}
+			write(row, cmp.Or(result, "not measured: its part of the test was skipped"))
 		}
 	})
 }

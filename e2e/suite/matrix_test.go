@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,6 +25,8 @@ func TestRow(t *testing.T) {
 		t.SkipNow()
 	case "fail early":
 		t.FailNow()
+	case "no result":
+		return
 	}
 	Measured(t, 1, "new")
 	switch *ending {
@@ -45,6 +48,7 @@ func TestRecordedResults(t *testing.T) {
 		{"pass", "TestRow", "new"},
 		{"pass", "TestRow/part", "old"},
 		{"skip", "TestRow", "old"},
+		{"no result", "TestRow", "not measured: its part of the test was skipped"},
 		{"fail early", "TestRow", "**failed**"},
 		{"fail late", "TestRow", "**failed**; new"},
 		{"panic", "TestRow", "**failed**; new"},
@@ -59,4 +63,39 @@ func TestRecordedResults(t *testing.T) {
 			t.Errorf("%s of %s: want %q in\n%s%v\n%s", c.ending, c.run, c.want, got, err, out)
 		}
 	}
+}
+
+func TestEachRowHasOneTest(t *testing.T) {
+	tests := make(map[string]int) // by row
+	for _, pattern := range []string{"../*/*_test.go", "../long/*/*_test.go"} {
+		names, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range names {
+			for _, call := range regexp.MustCompile(`suite\.Covers\(t, ([0-9, ]+)\)`).FindAllStringSubmatch(readText(t, name), -1) {
+				for row := range strings.SplitSeq(call[1], ", ") {
+					tests[row]++
+				}
+			}
+		}
+	}
+	for _, line := range regexp.MustCompile(`(?m)^\| ([0-9]+) \|.*`).FindAllStringSubmatch(readText(t, "../FAULTS.md"), -1) {
+		if row := line[1]; tests[row] != 1 || strings.Count(line[0], " | ") != 3 {
+			t.Errorf("row %s needs four cells and one test, and has %d tests: %s", row, tests[row], line[0])
+		}
+		delete(tests, line[1])
+	}
+	for row := range tests {
+		t.Errorf("a test covers row %s, which e2e/FAULTS.md does not have", row)
+	}
+}
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(raw)
 }
