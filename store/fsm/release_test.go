@@ -235,3 +235,22 @@ func TestVersionOneLog(t *testing.T) {
 		t.Errorf("the first release after the upgrade: %+v, kept %v", r.App.Standing, releases(m))
 	}
 }
+
+func TestPromoteEndsTheHoldOfACanary(t *testing.T) {
+	m := New(nil)
+	ship(t, m, env("1"))
+	ship(t, m, func(p *Put) {
+		env("2")(p)
+		p.Serves, p.Hold, p.Share = true, 1, 10
+	})
+	rollout := func() spec.Rollout { return m.State().Apps.Named("web").Rollout }
+	if r := rollout(); r.Hold != 1 || r.Share != 10 {
+		t.Fatalf("the canary is not held: %+v", r)
+	}
+	if err := step(t, m, Command{Advance: &Advance{App: "web", Release: 2, Promote: true}}); err != nil {
+		t.Fatal(err)
+	}
+	if r := rollout(); r.Hold != 0 || r.Share != 0 || r.Stable != 1 {
+		t.Errorf("after promote: %+v", r)
+	}
+}
