@@ -325,3 +325,26 @@ func FuzzFrames(f *testing.F) {
 		}
 	})
 }
+
+// Clients of statsd and syslog never get an answer.
+func TestSendingKeepsASessionAlive(t *testing.T) {
+	b := newBench(t)
+	n := b.node("a", false)
+	defer close(n.start("x")[0].hold)
+	c, last := n.client(), int64(0)
+	for range 3 {
+		if _, err := c.Write([]byte("hold")); err != nil {
+			t.Fatal(err)
+		}
+		before := last
+		wait(t, func() bool {
+			for _, table := range n.srv.tables() {
+				table.take(func(x *session) bool {
+					last = x.used.Load()
+					return false
+				})
+			}
+			return last > before
+		})
+	}
+}

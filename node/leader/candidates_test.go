@@ -47,3 +47,13 @@ func TestGivenUpServersAreNotElected(t *testing.T) {
 		t.Errorf("after h1 was given up: %+v", got)
 	}
 }
+
+// The plan of votes goes by these fields: without the zone, all voters may be in one.
+func TestCandidatesHaveWhatGossipKnows(t *testing.T) {
+	since := time.Unix(1000, 0)
+	members := map[string]mesh.Member{"h1": {Name: "h1", ID: "h1-1", Addr: "10.0.0.1:7946", Zone: "a", Since: since, Status: mesh.Alive}}
+	got := electable(members, nil, &spec.Cluster{})[0]
+	if got.ID != "h1-1" || got.Name != "h1" || got.Addr != "10.0.0.1:7946" || got.Zone != "a" || !got.Since.Equal(since) || !got.Alive {
+		t.Errorf("%+v", got)
+	}
+}
