@@ -29,3 +29,33 @@ func TestUpgradeFinishesAnswersForPeers(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A client that keeps its connection stays with the former process after an upgrade, which has an idle connection to the worker.
+// The successor must know of its next request, or it stops the worker in the middle of the answer.
+func TestWorkerOutlastsARequestThroughTheFormerProcess(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 1)
+	n := l.Cluster()[0]
+	n.Must("start", "-settle", "0", "-n", "web", "-i", "1", "-mode", "port", "-path", "/", fixture.Script(t, "slow.js", `
+process.on('SIGINT', () => process.exit()).on('SIGTERM', () => process.exit())
+require('http').createServer({ keepAliveTimeout: 60000 }, (req, res) => {
+  if (req.url === '/') return res.end('{}')
+  res.write('{}\n')
+  setTimeout(() => res.end('the end\n'), 4000)
+}).listen(process.env.PORT)`))
+	c := l.Client(false)
+	lab.Eventually(t, 20*time.Second, func() error {
+		_, err := lab.Get(c, n.URL(80, "/"))
+		return err
+	})
+	n.Must("upgrade", fixture.Another(t, "meshnode-next"))
+	_, rest, err := lab.Slow(c, n.URL(80, "/slow"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Must("stop", "web")
+	if err := rest(); err != nil {
+		t.Error(err)
+	}
+}
