@@ -92,20 +92,12 @@ func (p *Pool) wait(node string, d Deadline) (*stream, time.Time, error) {
 		if left = min(time.Until(to.lastMoved().Add(stallLimit)), time.Until(limit)); left > 0 && !closing {
 			continue
 		}
-		if to.removeWaiter(turn) {
+		if i := slices.Index(to.waiters, turn); i >= 0 {
+			to.waiters = slices.Delete(to.waiters, i, i+1)
 			return nil, movedDeadline(to.lastMoved()), ErrCrowd
 		}
 		return <-turn, movedDeadline(time.Now()), nil // its turn came at the same moment
 	}
-}
-
-// removeWaiter returns false if the waiter has just got its turn. The pool's lock is held.
-func (to *peer) removeWaiter(turn chan *stream) bool {
-	i := slices.Index(to.waiters, turn)
-	if i >= 0 {
-		to.waiters = slices.Delete(to.waiters, i, i+1)
-	}
-	return i >= 0
 }
 
 // serveWaiters hands out idle streams and permissions to dial, in order of arrival. The lock is held.
