@@ -96,7 +96,8 @@ func (t *queueEntry) look() {
 	}
 	c := t.c
 	r, err := c.pick(t.w)
-	if err != nil && len(c.tried) > 0 { // who refused it may have room now, but comes last: it may be the best choice and fail each time
+	// A target that refused the client may have room now. It comes last, as it may be the best choice and fail each time.
+	if err != nil && len(c.tried) > 0 {
 		c.tried = nil
 		r, err = c.pick(t.w)
 	}

@@ -1,2 +1,2 @@
-// Package address tests floating addresses: who holds one, and when it moves.
+// Package address tests floating addresses: which server holds one, and when it moves.
 package address
