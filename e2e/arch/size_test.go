@@ -12,6 +12,7 @@ const structSize = 15
 
 // oversized are the exceptions: "file: name" and why it is really better that way.
 var oversized = map[string]string{
+	"store/fsm/command.go: Command":     "one field for each kind of command, of which exactly one is set",
 	"node/config/settings.go: Settings": "one field for each setting of the operator; nesting would hide which flag fills it",
 }
 

@@ -170,7 +170,15 @@ func (r *rotation) run(ctx context.Context) (api.Rotation, error) {
 // reseal has all secret variables and secrets of the configuration sealed with another key.
 func (j *Joiner) reseal(ctx context.Context, from []mux.Key, to mux.Key) error {
 	c := j.Cluster.Store.State()
-	for app := range c.Apps.Names() {
+	apps := slices.Collect(c.Apps.Names())
+	for _, d := range c.Deployments {
+		for _, item := range d.Items {
+			if item.Want != nil && !c.Apps.Has(item.App) {
+				apps = append(apps, item.App)
+			}
+		}
+	}
+	for _, app := range apps {
 		for _, values := range portions(resealed(c, app, from, to)) {
 			if _, err := j.Cluster.Propose(ctx, fsm.Command{Reseal: &fsm.Reseal{App: app, Values: values}}); err != nil && api.CodeOf(err) != api.CodeNotFound {
 				return fmt.Errorf("seal the secret variables of %s: %w", app, err)

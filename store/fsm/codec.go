@@ -33,6 +33,9 @@ const (
 	kindRan      byte = 14 // from version 5 on
 	kindSecret   byte = 15 // from version 5 on
 	kindState    byte = 16
+	kindDeploy   byte = 17 // from version 9 on
+	kindProceed  byte = 18 // from version 9 on
+	kindClaim    byte = 19 // from version 9 on
 )
 
 // version is the newest version of a frame. It must grow with every new field, because an older
@@ -40,7 +43,8 @@ const (
 // version 2 added to version 1 (rollouts, history) is absent there, and an absent field means what it meant before. A frame is written as
 // the lowest version from 2 on that has all that is in it, so that servers of a release before understand it until somebody uses what is new.
 const (
-	version        byte = 8
+	version        byte = 9
+	eighthVersion  byte = 8
 	seventhVersion byte = 7
 	sixthVersion   byte = 6
 	fifthVersion   byte = 5
@@ -80,6 +84,8 @@ func versionOf(content any) byte {
 		return fourthVersion
 	case *Place, *Ran, *Secret:
 		return fifthVersion
+	case *Deploy, *Proceed, *Claim:
+		return version
 	case *spec.Cluster:
 		return versionOfState(c)
 	}
@@ -88,8 +94,10 @@ func versionOf(content any) byte {
 
 func versionOfApp(app spec.App) byte {
 	switch {
-	case app.Web.OwnPortClosed:
+	case app.UsesDeployments():
 		return version
+	case app.Web.OwnPortClosed:
+		return eighthVersion
 	case app.Noted():
 		return seventhVersion
 	case app.Latest():
@@ -107,6 +115,8 @@ func versionOfApp(app spec.App) byte {
 func versionOfState(c *spec.Cluster) byte {
 	v := plainVersion
 	switch {
+	case len(c.Projects)+len(c.Deployments) > 0:
+		v = version
 	case len(c.Secrets) > 0:
 		v = fifthVersion
 	case len(c.Lost)+len(c.Trusted)+len(c.Tokens)+len(c.Operators) > 0:
@@ -129,6 +139,10 @@ func versionOfState(c *spec.Cluster) byte {
 const (
 	// Version is the newest that this release reads.
 	Version = int(version)
+	// VersionOfDeployments has projects, deployments, steps and the size of waves.
+	VersionOfDeployments = int(version)
+	// VersionOfOwnPorts has own_port.
+	VersionOfOwnPorts = int(eighthVersion)
 	// VersionOfRules has the rules of sites, services and gRPC.
 	VersionOfRules = int(seventhVersion)
 	// VersionOfBundles has what is deployed.
@@ -188,6 +202,12 @@ func Decode(b []byte) (Command, error) {
 		c.Ran, err = decodeBody[Ran](body)
 	case kindSecret:
 		c.Secret, err = decodeBody[Secret](body)
+	case kindDeploy:
+		c.Deploy, err = decodeBody[Deploy](body)
+	case kindProceed:
+		c.Proceed, err = decodeBody[Proceed](body)
+	case kindClaim:
+		c.Claim, err = decodeBody[Claim](body)
 	default:
 		return Command{}, fmt.Errorf("command of kind %d: %w", kind, ErrUnsupported)
 	}

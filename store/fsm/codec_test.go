@@ -124,7 +124,7 @@ func TestPlainFrames(t *testing.T) {
 	closed := putOf("web", 0)
 	closed.Put.App.Web.OwnPortClosed = true
 	all = append(all, framed{sixthVersion, deployed}, framed{seventhVersion, typed}, framed{seventhVersion, ruled},
-		framed{seventhVersion, moved}, framed{version, closed})
+		framed{seventhVersion, moved}, framed{eighthVersion, closed})
 	for _, f := range all {
 		want, c := f.want, f.c
 		b, err := Encode(c)

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"meshnode/store/spec"
@@ -43,6 +44,12 @@ type Command struct {
 	Ran *Ran
 	// Secret writes or forgets a text that the servers share.
 	Secret *Secret
+	// Deploy opens a deployment.
+	Deploy *Deploy
+	// Proceed takes a deployment one step on.
+	Proceed *Proceed
+	// Claim lets a server run a step.
+	Claim *Claim
 }
 
 // Found gives the cluster its identity. Repeating it is harmless; another identity is an ErrConflict.
@@ -87,59 +94,25 @@ type Learn struct {
 // Prepare returns c ready to be proposed: defaults filled in and checked. It fails with ErrInvalid. Only the proposer
 // prepares; a machine applies what the log says, or releases with different rules would drift apart.
 func (c Command) Prepare() (Command, error) {
-	if _, _, err := c.content(); err != nil {
+	_, content, err := c.content()
+	if err != nil {
 		return Command{}, err
 	}
-	var err error
-	switch {
-	case c.Found != nil:
-		if c.Found.ClusterID == "" {
+	switch v := content.(type) {
+	case *Found:
+		if v.ClusterID == "" {
 			err = errors.New("cluster_id: missing")
 		}
-	case c.Put != nil:
-		put := *c.Put
-		put.App = put.App.WithDefaults()
-		put.App.Standing = spec.Standing{}
-		err = put.App.Validate()
-		if err == nil && (put.Hold < 0 || put.Hold > spec.MaxTurns) {
-			err = fmt.Errorf("hold: %d is not between 0 and %d", put.Hold, spec.MaxTurns)
-		}
-		if err == nil && (put.Share < 0 || put.Share > 99 || put.Share > 0 && put.Hold == 0) {
-			err = fmt.Errorf("share: %d is not between 0 and 99, of a release that is held", put.Share)
-		}
-		if err == nil && !put.App.Sealed() {
-			err = errors.New("secret_env: a value is not sealed") // it would be readable on every disk
-		}
-		if err == nil && !put.App.Web.Hashed() {
-			err = errors.New("web.basic_auth: a password is not hashed")
-		}
-		c.Put = &put
-	case c.Delete != nil:
-		err = spec.ValidateName(c.Delete.Name)
-	case c.Learn != nil:
-		err = c.Learn.validate()
-	case c.Advance != nil:
-		err = c.Advance.validate()
-	case c.Refuse != nil:
-		err = c.Refuse.validate()
-	case c.Set != nil:
-		c.Set, err = c.Set.normal()
-	case c.Lose != nil:
-		err = c.Lose.validate()
-	case c.Trust != nil:
-		err = c.Trust.validate()
-	case c.Token != nil:
-		err = c.Token.validate()
-	case c.Reseal != nil:
-		err = c.Reseal.validate()
-	case c.Operator != nil:
-		err = c.Operator.validate()
-	case c.Place != nil:
-		err = c.Place.validate()
-	case c.Ran != nil:
-		err = spec.ValidateName(c.Ran.App)
-	case c.Secret != nil:
-		err = c.Secret.validate()
+	case *Put:
+		c.Put, err = v.normal()
+	case *Delete:
+		err = spec.ValidateName(v.Name)
+	case *Set:
+		c.Set, err = v.normal()
+	case *Ran:
+		err = spec.ValidateName(v.App)
+	case interface{ validate() error }:
+		err = v.validate()
 	}
 	if err != nil {
 		return Command{}, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -147,57 +120,37 @@ func (c Command) Prepare() (Command, error) {
 	return c, nil
 }
 
+// normal returns the command with the app's defaults filled in.
+func (p *Put) normal() (*Put, error) {
+	put := *p
+	put.App = put.App.WithDefaults()
+	put.App.Standing = spec.Standing{}
+	switch err := put.App.Validate(); {
+	case err != nil:
+		return nil, err
+	case put.Hold < 0 || put.Hold > spec.MaxTurns:
+		return nil, fmt.Errorf("hold: %d is not between 0 and %d", put.Hold, spec.MaxTurns)
+	case put.Share < 0 || put.Share > 99 || put.Share > 0 && put.Hold == 0:
+		return nil, fmt.Errorf("share: %d is not between 0 and 99, of a release that is held", put.Share)
+	case !put.App.Sealed():
+		return nil, errors.New("secret_env: a value is not sealed") // it would be readable on every disk
+	case !put.App.Web.Hashed():
+		return nil, errors.New("web.basic_auth: a password is not hashed")
+	}
+	return &put, nil
+}
+
 // content returns the kind byte and the one field that is set.
-func (c Command) content() (byte, any, error) {
-	var (
-		kind  byte
-		field any
-		set   int
-	)
-	if c.Found != nil {
-		kind, field, set = kindFound, c.Found, set+1
-	}
-	if c.Put != nil {
-		kind, field, set = kindPut, c.Put, set+1
-	}
-	if c.Delete != nil {
-		kind, field, set = kindDelete, c.Delete, set+1
-	}
-	if c.Learn != nil {
-		kind, field, set = kindLearn, c.Learn, set+1
-	}
-	if c.Advance != nil {
-		kind, field, set = kindAdvance, c.Advance, set+1
-	}
-	if c.Refuse != nil {
-		kind, field, set = kindRefuse, c.Refuse, set+1
-	}
-	if c.Set != nil {
-		kind, field, set = kindSet, c.Set, set+1
-	}
-	if c.Lose != nil {
-		kind, field, set = kindLose, c.Lose, set+1
-	}
-	if c.Trust != nil {
-		kind, field, set = kindTrust, c.Trust, set+1
-	}
-	if c.Token != nil {
-		kind, field, set = kindToken, c.Token, set+1
-	}
-	if c.Reseal != nil {
-		kind, field, set = kindReseal, c.Reseal, set+1
-	}
-	if c.Operator != nil {
-		kind, field, set = kindOperator, c.Operator, set+1
-	}
-	if c.Place != nil {
-		kind, field, set = kindPlace, c.Place, set+1
-	}
-	if c.Ran != nil {
-		kind, field, set = kindRan, c.Ran, set+1
-	}
-	if c.Secret != nil {
-		kind, field, set = kindSecret, c.Secret, set+1
+func (c Command) content() (kind byte, field any, err error) {
+	set := 0
+	for k, f := range map[byte]any{
+		kindFound: c.Found, kindPut: c.Put, kindDelete: c.Delete, kindLearn: c.Learn, kindAdvance: c.Advance, kindRefuse: c.Refuse,
+		kindSet: c.Set, kindLose: c.Lose, kindTrust: c.Trust, kindToken: c.Token, kindReseal: c.Reseal, kindOperator: c.Operator,
+		kindPlace: c.Place, kindRan: c.Ran, kindSecret: c.Secret, kindDeploy: c.Deploy, kindProceed: c.Proceed, kindClaim: c.Claim,
+	} {
+		if !reflect.ValueOf(f).IsNil() {
+			kind, field, set = k, f, set+1
+		}
 	}
 	if set != 1 {
 		return 0, nil, fmt.Errorf("%w: %d changes in one command, want exactly one", ErrInvalid, set)

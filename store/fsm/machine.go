@@ -65,11 +65,14 @@ func (m *Machine) Apply(index uint64, data []byte) Result {
 	next := *before
 	next.Index = index
 	app, err := change(&next, c)
-	changed := ""
-	if app != nil {
-		changed = app.Name
+	switch {
+	case c.Proceed != nil || (c.Refuse != nil || c.Delete != nil) && countOpen(before.Deployments) > 0:
+		next.RecordAny(before)
+	case app != nil:
+		next.Record(before, app.Name)
+	default:
+		next.Record(before, "")
 	}
-	next.Record(before, changed)
 	m.set(&next)
 	return Result{Index: index, App: app, Err: err}
 }
@@ -80,7 +83,7 @@ func (m *Machine) set(c *spec.Cluster) {
 }
 
 // change applies c to next, whose Index is already the command's. It replaces the maps of next instead of writing to
-// them, for they are shared with the states before. It changes no app but the one that it returns.
+// them, for they are shared with the states before. Outside a deployment it changes no app but the one that it returns.
 func change(next *spec.Cluster, c Command) (*spec.App, error) {
 	switch {
 	case c.Found != nil:
@@ -111,6 +114,12 @@ func change(next *spec.Cluster, c Command) (*spec.App, error) {
 		return ran(next, c.Ran)
 	case c.Secret != nil:
 		return nil, secret(next, c.Secret)
+	case c.Deploy != nil:
+		return nil, deploy(next, c.Deploy)
+	case c.Proceed != nil:
+		return nil, proceed(next, c.Proceed)
+	case c.Claim != nil:
+		return claim(next, c.Claim)
 	default:
 		return refuse(next, c.Refuse)
 	}
@@ -125,6 +134,13 @@ func found(next *spec.Cluster, f *Found) error {
 }
 
 func put(next *spec.Cluster, p *Put) (*spec.App, error) {
+	if err := checkUnlocked(next, p); err != nil {
+		return nil, err
+	}
+	return putUnchecked(next, p)
+}
+
+func putUnchecked(next *spec.Cluster, p *Put) (*spec.App, error) {
 	app := p.App
 	old, exists := next.Apps.Lookup(app.Name)
 	switch {
@@ -160,12 +176,19 @@ func remove(next *spec.Cluster, d *Delete) (*spec.App, error) {
 	case d.PrevModified != 0 && d.PrevModified != Any && d.PrevModified != old.Modified:
 		return nil, fmt.Errorf("app %s: %w", d.Name, ErrConflict)
 	}
-	next.Apps = next.Apps.Without(d.Name)
-	if len(next.History[d.Name]) > 0 {
-		next.History = maps.Clone(next.History)
-		delete(next.History, d.Name)
-	}
+	interrupt(next, d.Name, spec.Failure{Why: d.Name + " was deleted"}, true)
+	forget(next, d.Name)
+	dropEmptyProjects(next)
 	return &old, nil
+}
+
+// forget removes an app with its history.
+func forget(next *spec.Cluster, name string) {
+	next.Apps = next.Apps.Without(name)
+	if _, has := next.History[name]; has {
+		next.History = maps.Clone(next.History)
+		delete(next.History, name)
+	}
 }
 
 func learn(next *spec.Cluster, l *Learn) (*spec.App, error) {

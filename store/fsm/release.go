@@ -17,7 +17,7 @@ func release(next *spec.Cluster, app *spec.App, old spec.App, p *Put) error {
 		return fmt.Errorf("app %s, release %d: %w", old.Name, old.Release, ErrRollout)
 	}
 	app.Release = max(old.Release, old.Newest) + 1
-	app.Newest, app.Since = app.Release, p.Time
+	app.Newest, app.Since, app.Step = app.Release, p.Time, spec.Step{}
 	if old.Release == 0 || p.Time == 0 {
 		return nil
 	}
@@ -62,6 +62,9 @@ func refuse(next *spec.Cluster, r *Refuse) (*spec.App, error) {
 	if err != nil {
 		return nil, err
 	}
+	if interrupt(next, r.App, spec.Failure{Why: r.Why, Node: r.Node, Tail: r.Tail}, false) {
+		return new(next.Apps.Named(r.App)), nil
+	}
 	stable, ok := next.Past(r.App, app.Rollout.Stable)
 	if !ok {
 		return nil, fmt.Errorf("app %s, release %d: %w", r.App, app.Rollout.Stable, ErrNotFound)
@@ -94,6 +97,9 @@ func rolling(next *spec.Cluster, name string, release uint64) (spec.App, error) 
 // oldest, but never the one that nodes still run.
 func file(next *spec.Cluster, past spec.Past, needed uint64) {
 	name := past.App.Name
+	if past.App.Step.Runs = nil; past.App.Step.State == spec.Done && past.Refused == "" {
+		past.App.Step.State = spec.Skipped // without its runs it would be due again if it came back
+	}
 	list := append(slices.Clone(next.History[name]), past)
 	slices.SortFunc(list, func(a, b spec.Past) int { return cmp.Compare(a.App.Release, b.App.Release) })
 	refused := func(p spec.Past) bool { return p.Refused != "" && p.App.Release != needed }

@@ -49,7 +49,11 @@ func reseal(next *spec.Cluster, r *Reseal) (*spec.App, error) {
 		}
 		return nil, nil
 	}
+	pending := r.resealPending(next)
 	app, exists := next.Apps.Lookup(r.App)
+	if !exists && pending {
+		return nil, nil
+	}
 	if !exists {
 		return nil, fmt.Errorf("app %s: %w", r.App, ErrNotFound)
 	}
@@ -62,6 +66,21 @@ func reseal(next *spec.Cluster, r *Reseal) (*spec.App, error) {
 		next.History[r.App] = past
 	}
 	return store(next, r.applied(app)), nil
+}
+
+// resealPending changes the versions of the app that open deployments hold, and reports whether there are any.
+func (r *Reseal) resealPending(next *spec.Cluster) (found bool) {
+	for _, d := range next.Deployments {
+		i := d.IndexOf(r.App)
+		if i < 0 || d.Items[i].Want == nil {
+			continue
+		}
+		item := &editDeployment(next, d.ID).Items[i]
+		if item.Want, found = new(r.applied(*item.Want)), true; item.Before != nil {
+			item.Before = new(r.applied(*item.Before))
+		}
+	}
+	return found
 }
 
 // applied returns the app with the new texts.

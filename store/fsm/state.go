@@ -3,12 +3,15 @@ package fsm
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"meshnode/store/spec"
 )
 
-// MaxStateBytes is the largest encoded state, in bytes: MaxApps apps with their history, the secrets, and room for what is around them.
-const MaxStateBytes = spec.MaxApps*(spec.MaxAppBytes+spec.MaxHistoryBytes+4<<10) + spec.MaxSecretsBytes + spec.MaxSecrets*(spec.MaxSecretName+128) + 1<<20
+// MaxStateBytes is the largest encoded state, in bytes: MaxApps apps with their history, the secrets, the deployments,
+// and room for what is around them.
+const MaxStateBytes = spec.MaxApps*(spec.MaxAppBytes+spec.MaxHistoryBytes+4<<10) + spec.MaxSecretsBytes + spec.MaxSecrets*(spec.MaxSecretName+128) + 1<<20 +
+	spec.MaxApps*spec.MaxAppBytes + (spec.MaxOpenDeployments+spec.MaxEndedDeployments)*2*MaxCommandBytes
 
 // EncodeState returns the bytes of c for a snapshot: the same state gives the same bytes. It fails with ErrTooLarge.
 func EncodeState(c *spec.Cluster) ([]byte, error) {
@@ -57,6 +60,11 @@ func DecodeState(b []byte) (*spec.Cluster, error) {
 		}
 		if _, ok := c.For(app, ""); !ok {
 			return nil, fmt.Errorf("app %q: release %d, which its nodes run, is not kept: %w", name, app.Rollout.Stable, ErrCorrupt)
+		}
+	}
+	for _, d := range c.Deployments {
+		if d.Open() && slices.ContainsFunc(d.Items, func(i spec.Item) bool { return i.Want == nil && i.State != spec.Skipped }) {
+			return nil, fmt.Errorf("deployment %d lacks an app: %w", d.ID, ErrCorrupt)
 		}
 	}
 	for name, past := range c.History {

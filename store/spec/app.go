@@ -108,6 +108,12 @@ type Standing struct {
 	Placed map[string]int `json:"placed,omitempty"`
 	// Ran is the last run of a job that is over.
 	Ran Ran `json:"ran,omitzero"`
+	// Project is the project whose deployment changed the app last.
+	Project string `json:"project,omitempty"`
+	// Stage is the stage that the app was deployed to, like staging.
+	Stage string `json:"stage,omitempty"`
+	// Step is the run of Release, if the app is a step such as a migration.
+	Step Step `json:"step,omitzero"`
 }
 
 // Timeouts are deadlines in seconds. Zero means the default.
@@ -170,7 +176,7 @@ func (a App) Clone() App {
 	a.Restart.StopExitCodes = slices.Clone(a.Restart.StopExitCodes)
 	a.Restart.Watch = slices.Clone(a.Restart.Watch)
 	a.Restart.IgnoreWatch = slices.Clone(a.Restart.IgnoreWatch)
-	a.Rollout.Nodes = slices.Clone(a.Rollout.Nodes)
+	a.Rollout.Nodes, a.Step.Runs = slices.Clone(a.Rollout.Nodes), slices.Clone(a.Step.Runs)
 	a.Clients = a.Clients.clone()
 	a.Web = a.Web.clone()
 	a.Placed = maps.Clone(a.Placed)
@@ -190,7 +196,7 @@ func (a App) SameProcess(b App) bool {
 // the cluster stores: an empty list and an absent one are the same there.
 func (a App) process() []byte {
 	a.Workers, a.Stopped, a.Order, a.Namespace, a.Process.Environment, a.Standing = 0, false, "", "", "", Standing{}
-	a.Process.Typed = nil
+	a.Process.Typed, a.Wave = nil, Wave{}
 	a.Balance, a.Clients, a.Web, a.Placement, a.Bundle = Balance{}, Clients{}, Web{}, Placement{}, a.Bundle.process()
 	text, err := json.Marshal(a)
 	if err != nil {

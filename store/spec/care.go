@@ -20,6 +20,8 @@ type Care struct {
 	Bundle    Bundle    `json:"bundle,omitzero"`
 	// Service holds the options for databases and similar programs.
 	Service Service `json:"service,omitzero"`
+	// Wave limits how many workers are replaced at a time.
+	Wave Wave `json:"wave,omitzero"`
 }
 
 // Defaults of Care. Times in seconds, sizes in bytes.
@@ -146,6 +148,7 @@ func (c Care) validate() error {
 		validateRange("health.fall", float64(h.Fall), 1000),
 		validateRange("health.rise", float64(h.Rise), 1000),
 		c.Balance.validate(),
+		c.Wave.validate(),
 		matches("health.path", h.Path, isPath, "must begin with / and hold no space"),
 		validateRange("logs.keep", float64(l.Keep), 1000),
 		matches("logs.out", l.Out, filepath.IsAbs, "is not an absolute path"),

@@ -20,6 +20,18 @@ func (c *Cluster) Record(before *Cluster, app string) {
 	c.recent = append(slices.Clip(kept), commit{before.Index, c.Index, app})
 }
 
+// RecordAny is Record for a command that may have changed any apps. If it changed several, readers compare all apps.
+func (c *Cluster) RecordAny(before *Cluster) {
+	switch names := c.compareApps(before); len(names) {
+	case 0:
+		c.Record(before, "")
+	case 1:
+		c.Record(before, names[0])
+	default:
+		c.recent = nil
+	}
+}
+
 // since returns the commands that have made c of an earlier configuration, if it remembers all of them.
 func (c *Cluster) since(before *Cluster) ([]commit, bool) {
 	i := slices.IndexFunc(c.recent, func(m commit) bool { return m.from == before.Index })
@@ -95,6 +107,6 @@ func (c *Cluster) MidRollout(before *Cluster) bool {
 }
 
 func (a App) withoutRollout() App {
-	a.Standing = Standing{Created: a.Created, Learned: a.Learned}
+	a.Standing = Standing{Created: a.Created, Learned: a.Learned, Stage: a.Stage}
 	return a
 }

@@ -36,6 +36,10 @@ type Cluster struct {
 	Operators map[string]Operator `json:"operators,omitempty"`
 	// Secrets are the texts that the servers share, by name, at most MaxSecrets.
 	Secrets map[string]Secret `json:"secrets,omitempty"`
+	// Projects holds the projects that have had a deployment, by name. Each has an app or an open deployment.
+	Projects map[string]Project `json:"projects,omitempty"`
+	// Deployments holds the open deployments and the last finished ones.
+	Deployments []Deployment `json:"deployments,omitempty"`
 
 	recent []commit // recent are the last commands that led here, at most maxRecent; none in a state that was decoded.
 }
@@ -57,7 +61,10 @@ func (c *Cluster) Hash() string {
 		Tokens    map[string]Token    `json:"tokens,omitempty"`
 		Operators map[string]Operator `json:"operators,omitempty"`
 		Secrets   map[string]Secret   `json:"secrets,omitempty"`
-	}{c.ID, c.Apps, c.History, c.Settings, c.Lost, c.Trusted, c.Tokens, c.Operators, c.Secrets}
+
+		Projects    map[string]Project `json:"projects,omitempty"`
+		Deployments []Deployment       `json:"deployments,omitempty"`
+	}{c.ID, c.Apps, c.History, c.Settings, c.Lost, c.Trusted, c.Tokens, c.Operators, c.Secrets, c.Projects, c.Deployments}
 	// Strings, numbers and maps of them always marshal, and encoding/json sorts the keys; only a NaN could fail here,
 	// and Validate and the decoder both refuse that.
 	text, err := json.Marshal(content)

@@ -1,0 +1,71 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+)
+
+// An override is a setting that an operator has changed without editing the app file. It outlasts later deploys of that file.
+
+// overridePrefix begins the entries of Process.Typed that name an override.
+const overridePrefix = "override="
+
+// Keys of overrides. That of a variable, secret or not, is VariableOverride and its name.
+const (
+	VariableOverride = "env."
+	HostsOverride    = "hosts"
+	WorkersOverride  = "instances"
+	TotalOverride    = "total"
+	PinnedOverride   = "pinned"
+	ServersOverride  = "on"
+)
+
+// Overrides returns the keys of the app's overrides.
+func (a App) Overrides() (keys []string) {
+	for _, word := range a.Process.Typed {
+		if key, ok := strings.CutPrefix(word, overridePrefix); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// WithOverride returns the app with a key marked as an override, or without that mark.
+func (a App) WithOverride(key string, on bool) App {
+	a.Process.Typed = slices.DeleteFunc(slices.Clone(a.Process.Typed), func(word string) bool { return word == overridePrefix+key })
+	if on {
+		a.Process.Typed = append(a.Process.Typed, overridePrefix+key)
+	}
+	return a
+}
+
+// WithSetting returns the app with one setting, named as an override, as another version has it.
+func (a App) WithSetting(key string, from App) App {
+	a = a.Clone()
+	switch key {
+	case HostsOverride:
+		a.Web.Hosts = from.Web.Hosts
+	case WorkersOverride:
+		a.Workers = from.Workers
+	case TotalOverride:
+		a.Placement.Total = from.Placement.Total
+	case PinnedOverride:
+		a.Placement.Pinned = from.Placement.Pinned
+	case ServersOverride:
+		a.Placement.Nodes, a.Placement.Zone, a.Placement.Tags = from.Placement.Nodes, from.Placement.Zone, from.Placement.Tags
+	default:
+		name := strings.TrimPrefix(key, VariableOverride)
+		a.Env, a.Process.SecretEnv = withEntry(a.Env, from.Env, name), withEntry(a.Process.SecretEnv, from.Process.SecretEnv, name)
+	}
+	return a
+}
+
+func withEntry(to, from map[string]string, name string) map[string]string {
+	value, has := from[name]
+	if delete(to, name); has && to == nil {
+		return map[string]string{name: value}
+	} else if has {
+		to[name] = value
+	}
+	return to
+}

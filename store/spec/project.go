@@ -1,0 +1,62 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Project is what the cluster remembers of the apps that are deployed from one folder. They name it in App.ProjectName.
+type Project struct {
+	// Created is the Raft index of its first deployment. A project that is deleted and deployed again has another one.
+	Created uint64 `json:"created"`
+	// Undo leads back from the last deployment that made releases.
+	Undo []Undo `json:"undo,omitempty"`
+	// RolledBack is true if its last deployment went back.
+	RolledBack bool `json:"rolled_back,omitempty"`
+	// Promoted is true if its last deployment was a canary and was promoted.
+	Promoted bool `json:"promoted,omitempty"`
+	// Restored is true if its last deployment was a rollback.
+	Restored bool `json:"restored,omitempty"`
+}
+
+// Undo says how one app goes back.
+type Undo struct {
+	App string `json:"app"`
+	// Release is the release to restore; 0 if the deployment added the app.
+	Release uint64 `json:"release,omitempty"`
+	// Bundle names the files that the deployment gave the app.
+	Bundle string `json:"bundle,omitempty"`
+}
+
+// ProjectName is the project of a deployed app, and empty for an app that runs in place. An app that no deployment has changed yet
+// belongs to the project that its folder is named after.
+func (a App) ProjectName() string { return cmp.Or(a.Project, a.Bundle.Project) }
+
+// AppsOf returns the apps of a project, in the order of their creation.
+func (c *Cluster) AppsOf(project string) (apps []App) {
+	for app := range c.Apps.Shared() {
+		if project != "" && app.ProjectName() == project {
+			apps = append(apps, *app)
+		}
+	}
+	slices.SortFunc(apps, func(a, b App) int { return cmp.Compare(a.Created, b.Created) })
+	return apps
+}
+
+// SameSettings reports whether changing a into b would change nothing. Who deployed the same files is no change.
+func (a App) SameSettings(b App) bool {
+	if a.Order == OrderRestart { // it holds for one release
+		a.Order = OrderStartFirst
+	}
+	if !a.SameProcess(b) {
+		return false
+	}
+	a.Standing, a.Bundle = b.Standing, b.Bundle
+	a.Process.Typed, b.Process.Typed = slices.Sorted(slices.Values(a.Process.Typed)), slices.Sorted(slices.Values(b.Process.Typed))
+	return len(Diff(a, b)) == 0
+}
+
+// UsesDeployments reports whether a has something that came with version 9 of the frames.
+func (a App) UsesDeployments() bool {
+	return a.Project != "" || a.Stage != "" || !a.Step.IsZero() || a.Wave != Wave{}
+}
