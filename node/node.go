@@ -235,6 +235,7 @@ func (n *Node) openPlane(context.Context) error {
 	n.closeLater(partWorkers, n.endWorkers)
 	n.sampler = load.NewSampler("/proc", plane.Supervisor.PIDs)
 	n.workers = workers.New(workers.Options{Settings: n.s, Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Plane: plane, Files: files, Secrets: n.joiner.Keys.Secrets, Renew: n.leader.Renew, Logger: n.log})
+	n.workers.NoteFormerRun(n.o.Keeper)
 	if plane.Inherits() {
 		n.workers.ResumeStatic()
 	}

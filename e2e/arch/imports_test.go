@@ -236,6 +236,8 @@ var table = map[string][]uses{
 		{sysUnix, "pairs of sockets"},
 	},
 	"node/workers": {
+		{"node/supervisor/cgroup", "the memory that is free for a wave"},
+		{"node/supervisor/keeper", "whether the former process noted the ends of programs"},
 		{"node/files", "serves static sites within the node"},
 		{"node/rights", "with the rights of their users"},
 		{"node/cluster", "the configuration, and the leader"},
@@ -296,7 +298,14 @@ var table = map[string][]uses{
 		{"store/spec", "reads the configuration"},
 		{hclog, handedLogger},
 	},
+	"node/deployment": {
+		{"node/api", "what servers say of themselves"},
+		{"node/reconcile", "how long a server may be away; tests roll releases out"},
+		{"store/fsm", "the commands that it plans"},
+		{"store/spec", "reads the configuration"},
+	},
 	"node/leader": {
+		{"node/deployment", "decides how deployments go on"},
 		{"mesh", "which members are up"},
 		{"node/api", "what servers say of themselves"},
 		{"node/cluster", "members and configuration"},
@@ -336,6 +345,7 @@ var table = map[string][]uses{
 		{"golang.org/x/crypto/bcrypt", "the kind that it makes"},
 	},
 	"node/control": {
+		{"node/deployment", "decides what a deployment consists of"},
 		{"node/address", "combines the reports on floating addresses"},
 		{"node/passwords", "keeps no password as it was given"},
 		{"mesh", "what members are"},

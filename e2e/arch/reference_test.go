@@ -57,7 +57,7 @@ var printed = map[string]string{
 	"admit.go":      "`admit`: list of api.Admission; `admit <code>`: api.Admission",
 	"audit.go":      "`audit`: api.Audit",
 	"cert.go":       "`cert import`, `cert delete`: api.Certificate; `cert list`: list of api.Certificate",
-	"turns.go":      "`start`, `apply`, `reload`, `restart`, `scale`, `stop`, `delete`, `rollback`, `snapshot restore`: list of main.outcome",
+	"report.go":     "`start`, `deploy`, `change`, `promote`, `apply`, `reload`, `restart`, `scale`, `stop`, `delete`, `rollback`, `snapshot restore`: list of main.outcome",
 	"context.go":    "`context add`: main.keptContext; `context list`: list of main.keptContext; `context use`: object with `in_use`; `context delete`: object with `deleted`",
 	"describe.go":   "`describe`: list of api.Description",
 	"doctor.go":     "`doctor`: api.Diagnosis",
@@ -75,7 +75,7 @@ var printed = map[string]string{
 	"operator.go":   "`operator create`: api.Operator; `operator list`: list of api.Operator; `operator revoke`: object with `operator` and `index`",
 	"orders.go":     "`flush`, `reloadLogs`, `signal`, `reset`: list of api.OrderAnswer",
 	"pid.go":        "`pid`: list of api.WorkerStatus",
-	"plan.go":       "`plan`: list of main.planned",
+	"plan.go":       "`plan`, `deploy -dry-run`: list of main.planned",
 	"recover.go":    "`recover`: api.Recovery",
 	"releases.go":   "`releases`: list of api.Release",
 	"restoring.go":  "", // as change.go

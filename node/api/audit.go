@@ -109,7 +109,7 @@ func (r *draft) misread(message string) {
 }
 
 // recorded are the parts of a path that say what a change is about, beside the app.
-func recorded() []string { return []string{"node", "operator", "id", "host"} }
+func recorded() []string { return []string{"node", "operator", "id", "host", "project"} }
 
 // begin returns the entry of a request that changes something; nil for all others.
 func (s *Server) begin(route Route, r *http.Request) *draft {
@@ -143,6 +143,9 @@ func (s *Server) finish(rec *draft, value any, err error) {
 	e.Outcome = OutcomeOK
 	if change, ok := value.(Change); ok && err == nil {
 		e.Index, e.Release = change.Index, change.Release
+	}
+	if d, ok := value.(Deployment); ok && err == nil && len(d.Apps) > 0 {
+		e.Index, e.Release = d.ID, d.Apps[0].Release
 	}
 	if err != nil {
 		failure := toError(err)

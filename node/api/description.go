@@ -35,7 +35,8 @@ type NodeWorkers struct {
 	Node     string         `json:"node"`
 	Progress NodeProgress   `json:"progress"`
 	Workers  []WorkerStatus `json:"workers"`
-	Clients  ClientCounts   `json:"clients"` // open and refused connections
+	Clients  ClientCounts   `json:"clients"`         // open and refused connections
+	Files    *Delivery      `json:"files,omitempty"` // where the files of a deployed app are
 }
 
 // ClientCounts are the connections of an app that came in by one node, and connections that were refused before any worker was asked to serve them.
@@ -118,7 +119,9 @@ type LocalStatus struct {
 	Warnings   []Warning                     `json:"warnings"`
 	Server     *ServerState                  `json:"server,omitempty"`     // nil = an older release, which does not tell
 	Time       time.Time                     `json:"time,omitzero"`        // by the server's own clock; zero = an older release, which does not tell
-	Answers    map[string]map[uint64]Answers `json:"answers,omitempty"`    // by app and release, while a release waits to be promoted
+	Answers    map[string]map[uint64]Answers `json:"answers,omitempty"`    // by app and release, during a rollout
 	Deliveries map[string]Delivery           `json:"deliveries,omitempty"` // by app; those whose files are deployed
 	Addresses  []LocalAddress                `json:"addresses,omitempty"`
+	// SharedFolders are the names in the scope under which the server keeps shared files.
+	SharedFolders []string `json:"shared_folders,omitempty"`
 }

@@ -18,6 +18,7 @@ const (
 	CodeUnavailable = "unavailable" // not now: starting, leaving, overloaded, or too slow
 	CodeExpelled    = "expelled"    // the server that asks must end: it is a copy of another one
 	CodeFailed      = "failed"      // it was tried and went wrong
+	CodeOutdated    = "outdated"    // a server runs an older release, which cannot take part
 	CodeGivenUp     = "given_up"    // the server that asks was given up for good, and is no part of the cluster any more
 )
 
@@ -67,7 +68,7 @@ func httpStatus(code string) int {
 	switch code {
 	case CodeNotFound:
 		return http.StatusNotFound
-	case CodeConflict, CodeGivenUp, CodeExpelled:
+	case CodeConflict, CodeGivenUp, CodeExpelled, CodeOutdated:
 		return http.StatusConflict
 	case CodeForbidden:
 		return http.StatusForbidden

@@ -14,6 +14,8 @@ type Status struct {
 
 	Settings  map[string]string `json:"settings"`            // the cluster's settings, defaults included
 	Addresses []AddressStatus   `json:"addresses,omitempty"` // the floating addresses
+
+	Deployments []Deployment `json:"deployments,omitempty"` // those that are under way
 }
 
 // MemberStatus is one server as seen by the node that answers.
@@ -62,6 +64,7 @@ type AppStatus struct {
 	Stopped     bool     `json:"stopped"`               // the operator stopped it
 	Environment string   `json:"environment,omitempty"` // the selected environment: production for env_production
 	Rollout     *Rollout `json:"rollout,omitempty"`     // nil = all nodes have the release
+	Membership
 }
 
 // Warning is something the operator should act on.
@@ -108,6 +111,8 @@ type Change struct {
 	Alone bool `json:"alone,omitempty"`
 	// Guards says which passwords and address rules a rollback has changed, such as "removes basic_auth".
 	Guards string `json:"guards,omitempty"`
+	// Deployment is the deployment that the change has promoted or cancelled as a whole.
+	Deployment uint64 `json:"deployment,omitempty"`
 }
 
 // WorkerReady is the Status of a worker that is given connections.

@@ -48,6 +48,10 @@ var (
 	OpRollback = Operation[RollbackRequest, Change]{"POST /v1/apps/{app}/rollback", RoleAdmin, "rollback"}
 	OpTend     = Operation[Order, []OrderAnswer]{"POST /v1/orders/{order}", RoleAdmin, "{order}"}
 	OpPromote  = Operation[None, Change]{"POST /v1/apps/{app}/promote", RoleAdmin, "promote"}
+	// OpDeploy proposes a deployment, which OpDeployment follows.
+	OpDeploy          = Operation[DeployRequest, Deployment]{"POST /v1/deployments", RoleAdmin, "deploy"}
+	OpDeployment      = Operation[None, Deployment]{"GET /v1/deployments/{id}", RoleViewer, ""}
+	OpRollbackProject = Operation[ProjectRollbackRequest, Deployment]{"POST /v1/projects/{project}/rollback", RoleAdmin, "rollback"}
 	// OpMissingChunks and OpKeepChunks bring the files of a release to the node before anything of it is changed: what is recorded is its start.
 	OpMissingChunks = Operation[ChunkNames, ChunkNames]{"POST /v1/chunks/missing", RoleAdmin, ifRefused + "deploy"}
 	OpKeepChunks    = Operation[Blob, None]{"POST /v1/chunks", RoleAdmin, ifRefused + "deploy"}

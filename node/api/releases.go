@@ -95,6 +95,9 @@ type Delivery struct {
 	Done   int64  `json:"done_bytes"`
 	Total  int64  `json:"total_bytes"`     // 0 = not known yet
 	Error  string `json:"error,omitempty"` // why it is stalled; it is retried
+	// Folder is the release's folder on that server, and Shared that of the shared paths.
+	Folder string `json:"folder,omitempty"`
+	Shared string `json:"shared,omitempty"`
 	// Lost are files that the app wrote into the folder of the release before, where the new one does not have them.
 	Lost []string `json:"lost,omitempty"`
 	// Unfit are modules that were installed for another platform or version of Node.js, and do not run there.

@@ -19,6 +19,8 @@ type spoken struct {
 	also   []func(*Flags) error // also is what a verb has said beside them.
 	notes  []Warning            // notes are the warnings about values that were read as PM2 reads them.
 	before *spec.App            // before is the app that they change; nil = they make a new one.
+
+	overrides bool // overrides: the flags of OverrideFlags count beside a file.
 }
 
 // typedFlag is a flag as it stands on the command line.

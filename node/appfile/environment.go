@@ -27,6 +27,9 @@ func (f *file) environment(v value) (string, error) {
 	if env, ok := f.Cluster.Running[name]; ok {
 		return env, nil
 	}
+	if slices.Contains(f.profiles, f.Cluster.Stage) {
+		return f.Cluster.Stage, nil
+	}
 	if found := f.appendedTo(name); appended(v) && len(found) > 1 {
 		return "", fmt.Errorf("runs as %s-%s; say which is meant with -env", name, strings.Join(found, " and as "+name+"-"))
 	} else if appended(v) && len(found) == 1 {

@@ -109,8 +109,12 @@ func (f *Flags) Elsewhere(yes bool) { f.elsewhere = yes }
 
 // Profile returns what -env is beside an app file: the X of the variables env_X.
 func (f *Flags) Profile() (string, error) {
-	profile := strings.Join(f.env, "")
-	if len(f.env) > 1 || strings.Contains(profile, "=") {
+	words := f.env
+	if f.said.overrides {
+		words = slices.DeleteFunc(slices.Clone(words), isVariable)
+	}
+	profile := strings.Join(words, "")
+	if len(words) > 1 || strings.Contains(profile, "=") {
 		return "", errors.New("-env with an app file is the name of one of its env_*; variables belong into the file")
 	}
 	return profile, nil

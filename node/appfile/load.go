@@ -40,6 +40,8 @@ type Cluster struct {
 	Clients map[string][]string // Clients are the addresses at which clients reach its apps.
 	// Elsewhere says that this machine is none of its servers: a file that is named by a path of theirs need not be here.
 	Elsewhere bool
+	// Stage is the stage that the apps are read for. Its name is their environment if the file has one of that name.
+	Stage string
 }
 
 // Warning is something in a file that has no effect here, or another one than the operator may think.

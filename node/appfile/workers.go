@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"meshnode/store/spec"
@@ -87,6 +88,25 @@ func rolloutOptions(c *choices) []Option {
 			set: into(oneOf(orders, dashed), among(orders), &c.app.Order)},
 		{Keys: "watch", Flags: "watch-time", Usage: "`time` how long a worker of a new release must stay up before it takes its place (default 1s, 0 for not at all)",
 			set: same(orNever, &c.app.Timeouts.Watch)},
+		{Keys: "wave", Flags: "wave", Usage: "`n` the most workers that are replaced at a time in the cluster, or a share of them (default 50%)",
+			set: same(readWave, &c.app.Wave)},
+	}
+}
+
+// readWave reads a number of workers, or a share like 25%.
+func readWave(v value) (spec.Wave, error) {
+	word, err := v.scalar()
+	if err != nil {
+		return spec.Wave{}, err
+	}
+	digits, share := strings.CutSuffix(strings.TrimSpace(word), "%")
+	switch n, err := strconv.Atoi(strings.TrimSpace(digits)); {
+	case err != nil || n < 1 || share && n > 100:
+		return spec.Wave{}, fmt.Errorf("%q is neither a number of workers like 1 nor a share like 25%%", clip(word))
+	case share:
+		return spec.Wave{Percent: n}, nil
+	default:
+		return spec.Wave{Workers: n}, nil
 	}
 }
 

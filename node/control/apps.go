@@ -26,6 +26,7 @@ func (c *apps) routes() []api.Route {
 		}),
 		api.OpReload.By(c.reload), api.OpScale.By(c.scale), api.OpStop.By(c.stop), api.OpDelete.By(c.delete), api.OpKept.By(c.kept),
 		api.OpReleases.By(c.releases), api.OpRollback.By(c.rollback), api.OpPromote.By(c.promote),
+		api.OpDeploy.By(c.deploy), api.OpDeployment.By(c.deployment), api.OpRollbackProject.By(c.rollbackProject),
 	}
 }
 
@@ -42,6 +43,9 @@ func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (
 		var fresh bool
 		if fresh, err = change(&app); err != nil {
 			return api.Change{}, err
+		}
+		if open, locked := c.cluster.State().Deploying(name); fresh && locked {
+			return api.Change{}, stillDeploying(open)
 		}
 		if fresh && app.Rollout.Open() {
 			return api.Change{}, still(app)
@@ -66,14 +70,7 @@ func (c *apps) changed(name string, index uint64) api.Change {
 
 // start creates or replaces an app.
 func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error) {
-	app := r.App.WithDefaults()
-	if err := app.Validate(); err != nil {
-		return api.Change{}, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
-	}
-	if c.keys != nil { // without a cluster key nothing can be sealed
-		app = passwords.MoveToSecrets(app)
-	}
-	app, err := c.withFiles(ctx, app)
+	app, err := c.prepare(ctx, r.App, make(map[string]bool))
 	if err == nil {
 		app, err = c.readable(ctx, app)
 	}
@@ -91,11 +88,8 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 		prev = app.Modified
 	}
 	old, ok := c.cluster.State().Apps.Lookup(app.Name)
-	if app, err = c.keys.SealSecrets(app, old); err == nil {
-		app, err = passwords.Hashed(app, old)
-	}
-	if err != nil {
-		return api.Change{}, err
+	if open, locked := c.cluster.State().Deploying(app.Name); locked && !app.SameProcess(old) {
+		return api.Change{}, stillDeploying(open)
 	}
 	api.Note(ctx, "changed", strings.Join(changedIn(old, app), ","))
 	hold, err := c.canaries(app, r)
@@ -123,8 +117,37 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	return changed, nil
 }
 
+// prepare returns an app as the configuration holds it: checked, and with its secrets sealed. checked holds the bundles that are complete.
+func (c *apps) prepare(ctx context.Context, app spec.App, checked map[string]bool) (spec.App, error) {
+	app = app.WithDefaults()
+	if err := app.Validate(); err != nil {
+		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+	if c.keys != nil { // without a cluster key nothing can be sealed
+		app = passwords.MoveToSecrets(app)
+	}
+	old := c.cluster.State().Apps.Named(app.Name)
+	app, err := c.withFiles(ctx, app, checked)
+	if err == nil {
+		app, err = c.keys.SealSecrets(app, old)
+	}
+	if err != nil {
+		return app, err
+	}
+	return passwords.Hashed(app, old)
+}
+
+// checkFiles refuses a bundle that no server has in full.
+func (c *apps) checkFiles(ctx context.Context, b spec.Bundle, checked map[string]bool) error {
+	if b.IsZero() || checked[b.Name] {
+		return nil
+	}
+	checked[b.Name] = true
+	return c.o.Workers.Files.Complete(ctx, b)
+}
+
 // withFiles refuses an app whose files are not there. For a deployed app it records the operator.
-func (c *apps) withFiles(ctx context.Context, app spec.App) (spec.App, error) {
+func (c *apps) withFiles(ctx context.Context, app spec.App, checked map[string]bool) (spec.App, error) {
 	if app.Bundle.IsZero() {
 		if fi, err := os.Stat(app.Dir); err != nil || !fi.IsDir() {
 			return app, api.Errorf(api.CodeInvalid, "copy the app to the same path on every server, or name the one where it lies there as cwd",
@@ -132,7 +155,7 @@ func (c *apps) withFiles(ctx context.Context, app spec.App) (spec.App, error) {
 		}
 		return app, nil
 	}
-	if err := c.o.Workers.Files.Complete(ctx, app.Bundle); err != nil {
+	if err := c.checkFiles(ctx, app.Bundle, checked); err != nil {
 		return app, err
 	}
 	if was := c.cluster.State().Apps.Named(app.Name).Bundle; was.Name == app.Bundle.Name {
@@ -143,19 +166,25 @@ func (c *apps) withFiles(ctx context.Context, app spec.App) (spec.App, error) {
 	return app, nil
 }
 
-// canaries is on how many servers a release runs until it is promoted; 0 = it goes on by itself. For a share of the connections those are as large a part of them.
+// canaries is on how many servers a release runs until it is promoted; 0 = it goes on by itself.
 func (c *apps) canaries(app spec.App, r api.StartRequest) (int, error) {
-	servers := c.cluster.Alive()
-	if r.Share == 0 && r.Canary == 0 {
-		return 0, nil
+	hold := c.canaryServers(r.Canary, r.Share)
+	if hold > 0 && (app.Placement.Total > 0 || c.cluster.Alive() < 2) {
+		return 0, noCanary(app.Name)
 	}
-	if app.Placement.Total > 0 || servers < 2 {
-		return 0, api.Errorf(api.CodeInvalid, "leave -canary out", "%s does not run on several servers, of which some could try the release", app.Name)
+	return hold, nil
+}
+
+// canaryServers is the number of servers for a canary. For a share of the connections those are as large a part of them.
+func (c *apps) canaryServers(canary, share int) int {
+	if share > 0 {
+		return max(1, c.cluster.Alive()*share/100)
 	}
-	if r.Share > 0 {
-		return max(1, servers*r.Share/100), nil
-	}
-	return min(r.Canary, servers), nil
+	return min(canary, c.cluster.Alive())
+}
+
+func noCanary(app string) error {
+	return api.Errorf(api.CodeInvalid, "leave -canary out", "%s does not run on several servers, of which some could try the release", app)
 }
 
 // reload makes a new release of an app, and replaces its workers.

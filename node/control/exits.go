@@ -21,7 +21,12 @@ const exitsKept = 50
 // Exits are the last ends of workers on this node, newest last.
 type Exits struct {
 	mu   sync.Mutex
-	last []api.Exit
+	last []exit
+}
+
+type exit struct {
+	api.Exit
+	appID uint64 // 0 if the worker's release of meshnode did not note it
 }
 
 // Add remembers the end of a worker.
@@ -31,19 +36,21 @@ func (e *Exits) Add(x supervisor.Exit) {
 	if len(e.last) == exitsKept {
 		e.last = append(e.last[:0], e.last[1:]...)
 	}
-	e.last = append(e.last, api.Exit{Time: time.Now().UTC(), App: x.App, Worker: strconv.Itoa(x.Slot), Release: x.Release, Code: x.Code,
-		Signal: x.Signal, Reason: x.Reason, Failed: x.Failed})
+	e.last = append(e.last, exit{api.Exit{Time: time.Now().UTC(), App: x.App, Worker: strconv.Itoa(x.Slot), Release: x.Release, Code: x.Code,
+		Signal: x.Signal, Reason: x.Reason, Failed: x.Failed}, x.AppID})
 }
 
-// list returns them, newest first, as ends on the given node.
-func (e *Exits) list(node string) []api.Exit {
+// list returns them, newest first, as ends on the given node. It leaves out those of a deleted app whose name is in use again.
+func (e *Exits) list(node string, apps spec.Apps) []api.Exit {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	out := make([]api.Exit, 0, len(e.last))
 	for i := len(e.last) - 1; i >= 0; i-- {
 		x := e.last[i]
-		x.Node = node
-		out = append(out, x)
+		if app, exists := apps.Lookup(x.App); !exists || x.appID == 0 || x.appID == app.Created {
+			x.Node = node
+			out = append(out, x.Exit)
+		}
 	}
 	return out
 }

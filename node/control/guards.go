@@ -9,12 +9,17 @@ import (
 	"meshnode/store/spec"
 )
 
-// changedGuards says which of the settings that keep clients out differ between two versions of an app, such as
+// changedGuards says which secrets, and which settings that keep clients out, differ between two versions of an app, such as
 // "removes basic_auth, changes allow of /admin". It is empty if none does, or if there were none.
 func changedGuards(old, app spec.App) string {
 	before, after := guardsOf(old), guardsOf(app)
 	if len(before) == 0 {
-		return ""
+		clear(after)
+	}
+	for name, value := range old.Process.SecretEnv {
+		if name != spec.BasicAuthPassword { // which is a guard
+			before["the secret "+name], after["the secret "+name] = value, app.Process.SecretEnv[name]
+		}
 	}
 	all := maps.Clone(before)
 	maps.Copy(all, after)

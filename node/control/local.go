@@ -53,9 +53,14 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 			out.Progress[name] = c.progress(spec.App{Name: name, Stopped: true}, slots)
 		}
 	}
+	for _, name := range scope.Apps {
+		if !state.Apps.Has(name) && c.o.Workers.Files.HasSharedFiles(name) {
+			out.SharedFolders = append(out.SharedFolders, name)
+		}
+	}
 	out.Addresses = c.o.Addresses()
 	if !scope.Brief {
-		out.Exits = slices.DeleteFunc(c.o.Exits.list(c.cluster.Node), func(x api.Exit) bool { return !scope.Has(x.App) })
+		out.Exits = slices.DeleteFunc(c.o.Exits.list(c.cluster.Node, state.Apps), func(x api.Exit) bool { return !scope.Has(x.App) })
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
 		out.Warnings = c.warnings(out, scope)
 	}
@@ -102,8 +107,13 @@ func (c *local) progress(app spec.App, slots []supervisor.Status) api.NodeProgre
 	if !app.Stopped {
 		want = c.o.Workers.Given(app)
 	}
+	if app.Created != 0 && c.o.Workers.RunsDeleted(app) {
+		return api.NodeProgress{Node: c.cluster.Node, Release: app.Release, State: api.StateWorking, Want: want}
+	}
 	p := progressOf(app, slots, want)
-	p.Node = c.cluster.Node
+	if p.Node = c.cluster.Node; app.Step.State == spec.Failed && want > 0 {
+		p.State, p.Error = api.StateFailed, app.Step.Why
+	}
 	for _, s := range slots {
 		p.Standby = cmp.Or(p.Standby, s.Busy.Standby)
 	}
@@ -129,7 +139,7 @@ func (c *local) onTrial(app spec.App, slots []supervisor.Status) string {
 			return s.Busy.Ill
 		}
 	}
-	for _, x := range c.o.Exits.list(c.cluster.Node) {
+	for _, x := range c.o.Exits.list(c.cluster.Node, c.cluster.State().Apps) {
 		if x.App == app.Name && x.Release == app.Release && x.Failed {
 			return x.Reason
 		}
@@ -181,6 +191,9 @@ func progressOf(app spec.App, slots []supervisor.Status, want int) api.NodeProgr
 
 // waits says when a program runs that was not started with its release.
 func waits(app spec.App, s supervisor.Status) string {
+	if !app.Step.IsZero() {
+		return "again when a deploy changes it"
+	}
 	if app.Restart.Cron == "" {
 		return "it has run before on another server"
 	}

@@ -28,7 +28,8 @@ func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 		for _, node := range slices.Sorted(maps.Keys(app.Placed)) {
 			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && (!known || !m.Status.Up()) {
 				out = append(out, api.Warning{App: name, What: fmt.Sprintf("%s does not run on %s, which is away, and is pinned there", name, node),
-					Remedy: "start that server again; if its data is lost or elsewhere, name another one: on: { nodes: [...] }, or -on-node"})
+					Remedy: "start that server again; if its data is lost or elsewhere, name another one: meshnode change " +
+						api.Word(name) + " -only " + api.Word(name) + " -on-node NAME"})
 			}
 		}
 	}
@@ -40,7 +41,14 @@ func (c *apps) placeable(ctx context.Context, app spec.App) error {
 	if app.Placement.IsZero() {
 		return nil
 	}
-	all := c.all.gather(ctx, api.Brief())
+	return c.fits(app, c.all.gather(ctx, api.Brief()))
+}
+
+// fits is the same, from reports that the caller has gathered.
+func (c *apps) fits(app spec.App, all map[string]api.LocalStatus) error {
+	if app.Placement.IsZero() {
+		return nil
+	}
 	for name, m := range c.cluster.Members() {
 		if m.Status.Up() && !all[name].Member.NoWorkers && app.Placement.Allows(name, m.Zone, m.Tags) {
 			return nil

@@ -14,14 +14,20 @@ import (
 // readable is the app as every server of the cluster can read it, while the cluster is being upgraded. A server of an older release would stop
 // at a frame that it does not know. What is left out comes with the next release of the app, when all servers know it.
 func (c *apps) readable(ctx context.Context, app spec.App) (spec.App, error) {
-	if !app.Recent() && !app.Latest() && !app.Noted() {
+	if !app.Recent() && !app.Latest() && !app.Noted() && app.Wave == (spec.Wave{}) {
 		return app, nil
 	}
-	if err := c.answers(ctx); err != nil {
+	if _, err := c.reports(ctx, api.Brief()); err != nil {
 		return app, err
 	}
+	if app.Wave != (spec.Wave{}) {
+		if older := c.older(ctx, fsm.VersionOfDeployments); len(older) > 0 {
+			return app, api.Errorf(api.CodeInvalid, "upgrade that server first",
+				"the server %s runs an older release of meshnode, which does not know rollout.wave", older[0])
+		}
+	}
 	if app.Web.OwnPortClosed {
-		if older := c.older(ctx, fsm.Version); len(older) > 0 {
+		if older := c.older(ctx, fsm.VersionOfOwnPorts); len(older) > 0 {
 			return app, api.Errorf(api.CodeInvalid, "upgrade that server first",
 				"the server %s runs an older release of meshnode, which does not know own_port", older[0])
 		}
@@ -67,10 +73,10 @@ func (c *apps) readable(ctx context.Context, app spec.App) (spec.App, error) {
 // silence is how long a server that counts as living may say nothing: one that has just died does for a second or two.
 const silence = 10 * time.Second
 
-// answers waits until every living server says what it can read. A server that is down has no say: it gets what is new when it is back.
-func (c *apps) answers(ctx context.Context) error {
+// reports waits until every living server has answered. A server that is down has no say: it gets what is new when it is back.
+func (c *apps) reports(ctx context.Context, scope api.Scope) (map[string]api.LocalStatus, error) {
 	for begun := time.Now(); ; {
-		all := c.all.gather(ctx, api.Brief())
+		all := c.all.gather(ctx, scope)
 		silent := ""
 		for name, m := range c.cluster.Members() {
 			if _, said := all[name]; m.Status.Up() && !said {
@@ -79,14 +85,15 @@ func (c *apps) answers(ctx context.Context) error {
 		}
 		switch {
 		case silent == "":
-			return nil
+			return all, nil
 		case time.Since(begun) > silence:
-			return api.Errorf(api.CodeFailed, "see: meshnode doctor; then try again", "the server %s is up and does not answer, so it cannot be told whether it could run the app", silent)
+			return nil, api.Errorf(api.CodeFailed, "see: meshnode doctor; then try again",
+				"the server %s is up and does not answer, so it cannot be told whether it could run the app", silent)
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/deployment"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -103,7 +104,7 @@ func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackReque
 	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Named(r.App).Rollout.Open() {
 		change, err = c.goBack(ctx, r.App, in.Release)
 	}
-	if err == nil {
+	if err == nil && change.Deployment == 0 {
 		change.Guards = changedGuards(before, c.cluster.State().Apps.Named(r.App))
 		api.Note(ctx, "guards", change.Guards)
 	}
@@ -113,9 +114,16 @@ func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackReque
 func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Change, error) {
 	state := c.cluster.State()
 	app, ok := state.Apps.Lookup(name)
+	open, locked := state.Deploying(name)
 	switch {
+	case locked && (release == 0 || release == app.Rollout.Stable) && open.Project == "":
+		return c.steer(ctx, open, fsm.Fail, name)
+	case locked && (release == 0 || release == app.Rollout.Stable):
+		return c.steer(ctx, open, fsm.Cancel, name)
 	case !ok:
 		return api.Change{}, c.notFound(name)
+	case release == 0 && alreadyRestored(state, app) && len(state.AppsOf(app.ProjectName())) > 1:
+		return api.Change{App: name, Index: app.Modified, Release: app.Release}, nil
 	case app.Rollout.Open() && (release == 0 || release == app.Rollout.Stable):
 		return c.takeBack(ctx, app)
 	case release == app.Release:
@@ -139,17 +147,27 @@ func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Cha
 			return api.Change{}, err
 		}
 	}
+	if !app.Step.IsZero() {
+		return c.restoreStep(ctx, deployment.Former(past.App, app), state)
+	}
 	changed, err := c.update(ctx, name, func(a *spec.App) (bool, error) {
-		now := *a
-		*a = past.App.Clone().Scaled(now)
-		a.Stopped, a.Order, a.Standing = false, ordered(past.App.Order, ""), now.Standing
-		a.Bundle = a.Bundle.Sharing(now.Bundle)
+		*a = deployment.Former(past.App, *a)
 		return true, nil
 	})
 	if err == nil {
 		c.everywhere(ctx, changed)
 	}
 	return changed, err
+}
+
+// restoreStep gives a step a former release, which does not run.
+func (c *apps) restoreStep(ctx context.Context, back spec.App, state *spec.Cluster) (api.Change, error) {
+	r := deployment.Request{Apps: []deployment.Wanted{{App: back, Renew: true}}, Deployment: spec.Deployment{Parallel: 1, Rollback: true}}
+	d, err := c.propose(ctx, r, state, nil)
+	if err != nil {
+		return api.Change{}, err
+	}
+	return api.Change{App: back.Name, Index: d.ID, Release: d.Apps[0].Release, Deployment: d.ID}, nil
 }
 
 // everywhere has all servers change over to a release at once. It has served before, and the one that it replaces may fail at every request.
@@ -171,10 +189,19 @@ func (c *apps) everywhere(ctx context.Context, release api.Change) {
 
 // promote lets a release that runs on some nodes go on to the others.
 func (c *apps) promote(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
-	app, ok := c.cluster.State().Apps.Lookup(r.App)
+	state := c.cluster.State()
+	app, ok := state.Apps.Lookup(r.App)
+	open, locked := state.Deploying(r.App)
+	if !locked {
+		open, locked = state.DeployingProject(r.App)
+	}
 	switch {
+	case locked && open.Hold > 0:
+		return c.steer(ctx, open, fsm.Promote, r.App)
 	case !ok:
 		return api.Change{}, c.notFound(r.App)
+	case app.Rollout.Hold == 0 && state.Projects[app.ProjectName()].Promoted && len(state.AppsOf(app.ProjectName())) > 1:
+		return api.Change{App: app.Name, Index: app.Modified, Release: app.Release}, nil // with another app of its project
 	case app.Rollout.Hold == 0:
 		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.Word(r.App), "no release of %s waits for it", r.App)
 	}
@@ -187,7 +214,7 @@ func (c *apps) promote(ctx context.Context, r api.Request, _ api.None) (api.Chan
 
 // takeBack refuses the release that is being rolled out.
 func (c *apps) takeBack(ctx context.Context, app spec.App) (api.Change, error) {
-	index, err := c.cluster.Propose(ctx, fsm.Command{Refuse: &fsm.Refuse{App: app.Name, Release: app.Release, Why: "taken back with meshnode rollback"}})
+	index, err := c.cluster.Propose(ctx, fsm.Command{Refuse: &fsm.Refuse{App: app.Name, Release: app.Release, Why: api.TakenBack}})
 	if err != nil {
 		return api.Change{}, err
 	}

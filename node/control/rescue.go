@@ -38,7 +38,7 @@ func (c *rescue) snapshot(ctx context.Context, _ api.Request, _ api.None) (api.S
 		return api.Snapshot{}, err
 	}
 	state := c.cluster.State()
-	raw, stateErr := fsm.EncodeState(state)
+	raw, stateErr := fsm.EncodeState(state.WithoutDeployments())
 	return api.Snapshot{Node: c.cluster.Node, Cluster: id, Index: state.Index, Current: err == nil, State: raw}, stateErr
 }
 

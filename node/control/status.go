@@ -64,7 +64,7 @@ func (c *overview) configured(_ context.Context, _ api.Request, scope api.Scope)
 func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	st, state := c.cluster.Store.Status(), c.cluster.State()
 	out := api.Status{Cluster: state.ID, Quorum: st.Quorum, Index: state.Index, Members: []api.MemberStatus{}, Apps: []api.AppStatus{}, Warnings: []api.Warning{}}
-	out.Settings = settingsOf(state)
+	out.Settings, out.Deployments = settingsOf(state), openDeployments(state)
 	roles, leader := rolesOf(st)
 	loads := c.cluster.Gossip.Loads()
 	for name, m := range c.cluster.Members() {
@@ -161,6 +161,7 @@ func workersByApp(all map[string]api.LocalStatus) map[string][]api.WorkerStatus 
 func (c *overview) appStatus(name string, all map[string]api.LocalStatus, workers []api.WorkerStatus) api.AppStatus {
 	app := c.cluster.State().Apps.Named(name)
 	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped, Environment: app.Process.Environment, Listen: app.Addresses(), Rollout: rolloutOf(app, all)}
+	s.Membership = api.Membership{Project: app.ProjectName(), URLs: c.cluster.State().URLs(app), Step: string(app.Step.State)}
 	for _, l := range all {
 		p := l.Progress[name]
 		s.Workers += p.Want
@@ -254,6 +255,9 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		l := all[name]
 		w := api.NodeWorkers{Node: name, Progress: l.Progress[app], Clients: l.Clients[app]}
+		if files, deployed := l.Deliveries[app]; deployed {
+			w.Files = &files
+		}
 		for _, x := range l.Workers {
 			if x.App == app {
 				w.Workers = append(w.Workers, x)
@@ -284,9 +288,13 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 
 // progress is how far the nodes are with a release of an app.
 func (c *overview) progress(ctx context.Context, r api.Request, q api.ProgressQuery) (api.Progress, error) {
-	app, release := r.App, q.Release
+	state := c.cluster.State() // before the reports, which must be at least as new
+	return c.progressIn(state, c.gather(ctx, api.Brief(r.App)), r.App, q.Release), nil
+}
+
+// progressIn is the same, from reports that the caller has gathered.
+func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatus, app string, release uint64) api.Progress {
 	out := api.Progress{App: app, Release: release}
-	state := c.cluster.State()
 	a, wanted := state.Apps.Lookup(app)
 	since := a.Modified // the change that is waited for; a deletion has left no trace but the configuration's own index
 	if !wanted {
@@ -298,7 +306,6 @@ func (c *overview) progress(ctx context.Context, r api.Request, q api.ProgressQu
 	}
 	out.Done = !rolling && (a.Stopped || c.placesSettled(a))
 	done := 0 // of those that have had their turn
-	all := c.gather(ctx, api.Brief(app))
 	for name, m := range c.cluster.Members() {
 		if _, answers := all[name]; m.Status.Up() && !answers {
 			out.Done = false // how far it is cannot be told
@@ -329,7 +336,7 @@ func (c *overview) progress(ctx context.Context, r api.Request, q api.ProgressQu
 	}
 	out.Held = rolling && a.Rollout.Held() && done == len(a.Rollout.Nodes)
 	slices.SortFunc(out.Nodes, func(a, b api.NodeProgress) int { return cmp.Compare(a.Node, b.Node) })
-	return out, nil
+	return out
 }
 
 // leaveWait is how long a leaving node waits for the others to hear of it.

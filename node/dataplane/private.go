@@ -178,6 +178,9 @@ func (r sitePorts) regain(c *spec.Cluster) {
 	}
 	r.mu.Unlock()
 	for k, now := range lacking {
+		if leavesPort(r.routes, c, k.app, now.port) {
+			continue
+		}
 		if _, err := r.open(k, now.address, now.port, false); err == nil {
 			r.learner.learned(k.app, net.JoinHostPort(now.address, strconv.Itoa(now.port)), k.key)
 		}

@@ -50,6 +50,8 @@ type requests struct {
 	own    atomic.Pointer[map[string]bool] // apps on whose own ports each request is placed for itself
 	greets greets
 	sites  sites
+	// vacated is closed when this process has given up the peer port. Until then a stream to this server would come back to it.
+	vacated chan struct{}
 
 	mu    sync.Mutex // guards all below, and is held while own and the engine's table are made anew
 	ports map[string]port
@@ -66,6 +68,7 @@ type port struct {
 // begin has requests served over the data path's relay. Nothing is served before.
 func (q *requests) begin(p *Plane, carrier *relay.Engine) {
 	q.base, q.routes, q.plane, q.ports = p.base, p.routes, p, make(map[string]port)
+	q.vacated = make(chan struct{})
 	q.greets.begin()
 	q.files = files.New()
 	p.routes.retire = func(w supervisor.Worker) { q.engine.Retire(w.App, w.ID) }
@@ -226,6 +229,13 @@ func (q ways) Peer(ctx context.Context, node string) (relay.Side, error) {
 	if q.cluster.Members()[node].Forwards < requestsSince {
 		return relay.Side{}, fmt.Errorf("%s is of an older release, and takes no requests", node)
 	}
+	if node == q.cluster.Node {
+		select {
+		case <-q.vacated:
+		case <-ctx.Done():
+			return relay.Side{}, ctx.Err()
+		}
+	}
 	stream, err := q.plane.dialForward(ctx, node)
 	if err != nil {
 		return relay.Side{}, err
@@ -303,3 +313,6 @@ func (p *Plane) LetGo() {
 	p.Proxy.LetGo()
 	p.requests.engine.Yield()
 }
+
+// Vacated says that this process has closed the peer port after LetGo, so that requests can be passed to its successor.
+func (p *Plane) Vacated() { close(p.requests.vacated) }

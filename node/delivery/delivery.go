@@ -13,6 +13,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
+	"meshnode/node/rights"
 	"meshnode/store/spec"
 )
 
@@ -177,10 +178,23 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	dir := d.folder(app)
-	p := d.parcels[dir]
-	if p == nil { // it is about to begin
-		return &api.Delivery{Bundle: app.Bundle.Name, Ready: exists(dir)}
+	out := api.Delivery{Bundle: app.Bundle.Name}
+	if p := d.parcels[dir]; p != nil {
+		out = p.state
+	} else { // it is about to begin
+		out.Ready = exists(dir)
 	}
-	out := p.state
+	out.Folder, out.Shared = dir, d.shared(app)
 	return &out
+}
+
+// HasSharedFiles reports whether this server keeps shared files under the name of a project.
+func (d *Delivery) HasSharedFiles(project string) bool {
+	folder, err := rights.OpenFolder(d.shared(spec.App{Care: spec.Care{Bundle: spec.Bundle{Project: project}}}), 0)
+	if err != nil {
+		return false
+	}
+	defer folder.Close()
+	names, _ := folder.Names() // what cannot be read is not there for a worker either
+	return len(names) > 0
 }

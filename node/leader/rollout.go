@@ -74,24 +74,28 @@ func (r roller) round(ctx context.Context) bool {
 }
 
 func (r roller) step(ctx context.Context, app spec.App, all map[string]api.LocalStatus) error {
-	move, node, why := reconcile.Next(reconcile.Rolling{Turns: app.Rollout.Nodes, Peers: r.peers(app, all), Leader: r.l.cluster.Node, Hold: app.Rollout.Hold})
-	if move == reconcile.Turn && len(app.Rollout.Nodes) >= spec.MaxTurns {
+	workers := 0
+	for _, l := range all {
+		workers += l.Progress[app.Name].Want
+	}
+	move, nodes, why := reconcile.Next(reconcile.Rolling{Turns: app.Rollout.Nodes, Peers: r.peers(app, all), Leader: r.l.cluster.Node,
+		Hold: app.Rollout.Hold, Wave: app.WaveSize(workers)})
+	if move == reconcile.Turn && len(app.Rollout.Nodes)+len(nodes) > spec.MaxTurns {
 		move = reconcile.Finish // where so many have it, the rest may take it at once
 	}
-	if why = cmp.Or(why, worse(app, all)); why != "" {
-		move = reconcile.Refuse
-	}
+	now, before := r.answers(app, all)
+	waited := r.working(fmt.Sprint(app.Name, "/", app.Created, "/", app.Release), move == reconcile.Finish)
 	var c fsm.Command
-	switch move {
-	case reconcile.Turn:
-		c.Advance = &fsm.Advance{App: app.Name, Release: app.Release, Nodes: []string{node}}
-	case reconcile.Finish:
+	switch {
+	case move == reconcile.Refuse:
+		c.Refuse = r.refusal(app, nodes[0], why, all[nodes[0]].Progress[app.Name].Tail)
+	case reconcile.Worse(now, before):
+		c.Refuse = r.refusal(app, "", fmt.Sprintf("%d of %d requests failed, and %d of %d of release %d",
+			now.Failed, now.Requests, before.Failed, before.Requests, app.Rollout.Stable), nil)
+	case move == reconcile.Turn:
+		c.Advance = &fsm.Advance{App: app.Name, Release: app.Release, Nodes: nodes}
+	case move == reconcile.Finish && !reconcile.NeedsAnswers(now, before, waited):
 		c.Advance = &fsm.Advance{App: app.Name, Release: app.Release, Done: true}
-	case reconcile.Refuse:
-		// Cut to size here too: what does not fit is never taken, and a peer of another version may say more.
-		c.Refuse = &fsm.Refuse{App: app.Name, Release: app.Release, Node: node, Tail: spec.Tail(all[node].Progress[app.Name].Tail),
-			Why: cmp.Or(spec.Clip(why, spec.MaxWhyBytes), "it does not run")}
-		r.l.log.Error("release refused, all nodes go back", "app", app.Name, "release", app.Release, "node", node, "reason", why)
 	default:
 		return nil
 	}
@@ -99,10 +103,18 @@ func (r roller) step(ctx context.Context, app spec.App, all map[string]api.Local
 	return err
 }
 
-// worse says in which way a release that waits to be promoted answers worse than the one before; empty where it does not.
-func worse(app spec.App, all map[string]api.LocalStatus) string {
-	if app.Rollout.Hold == 0 {
-		return ""
+func (r roller) refusal(app spec.App, node, why string, tail []string) *fsm.Refuse {
+	r.l.log.Error("release refused, all nodes go back", "app", app.Name, "release", app.Release, "node", node, "reason", why)
+	// Cut to size here too: what does not fit is never taken, and a peer of another version may say more.
+	return &fsm.Refuse{App: app.Name, Release: app.Release, Node: node, Tail: spec.Tail(tail),
+		Why: cmp.Or(spec.Clip(why, spec.MaxWhyBytes), "it does not run")}
+}
+
+// answers sums up how the new and the former release have answered requests. They do not count where the operator has decided already:
+// by a rollback, or by switching the watch time off.
+func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, before reconcile.Answered) {
+	if d, _ := r.store.State().Deploying(app.Name); app.Rollout.Hold == 0 && (app.Timeouts.Watch < 0 || d.Rollback) {
+		return now, before
 	}
 	sum := func(release uint64) (out reconcile.Answered) {
 		for _, l := range all {
@@ -111,11 +123,7 @@ func worse(app spec.App, all map[string]api.LocalStatus) string {
 		}
 		return out
 	}
-	now, before := sum(app.Release), sum(app.Rollout.Stable)
-	if !reconcile.Worse(now, before) {
-		return ""
-	}
-	return fmt.Sprintf("%d of %d requests failed, and %d of %d of release %d", now.Failed, now.Requests, before.Failed, before.Requests, app.Rollout.Stable)
+	return sum(app.Release), sum(app.Rollout.Stable)
 }
 
 // peers is the picture of the nodes. A member counts once it is a server of the configuration: until then it cannot know the release.
@@ -130,8 +138,12 @@ func (r roller) peers(app spec.App, all map[string]api.LocalStatus) []reconcile.
 			p.Down = max(time.Since(m.Since), 1)
 		}
 		want := max(app.Workers, 1)
+		if now, known := all[name].Progress[app.Name]; !known || now.Want > 0 {
+			p.Wave = app.WaveSize(cmp.Or(now.Want, want))
+		}
 		if l, ok := all[name]; ok && l.Member.AppliedIndex >= app.Modified {
 			now := l.Progress[app.Name]
+			p.Proven = now.Ready+now.Ended > 0
 			p.Done, p.Failed, p.Why = now.State == api.StateDone, now.State == api.StateFailed, now.Error
 			if want = max(now.Want, 1); !p.Failed {
 				p.Why = fmt.Sprintf("%d of %d workers ready", now.Ready, now.Want)
@@ -141,7 +153,8 @@ func (r roller) peers(app spec.App, all map[string]api.LocalStatus) []reconcile.
 			}
 		}
 		p.Limit = turnLimit(app.Timeouts, want)
-		p.Working = r.working(fmt.Sprint(app.Name, "/", app.Release, "/", name), !p.Done && !p.Fetching && slices.Contains(app.Rollout.Nodes, name))
+		p.Working = r.working(fmt.Sprint(app.Name, "/", app.Created, "/", app.Release, "/", name),
+			!p.Done && !p.Fetching && slices.Contains(app.Rollout.Nodes, name))
 		out = append(out, p)
 	}
 	return out

@@ -10,6 +10,7 @@ type Want struct {
 	App     string
 	Workers int // Workers is the number of workers on this node (count).
 	Release uint64
+	Wave    int // Wave is the most workers that are replaced at a time on this node; 0 means one.
 	Stopped bool
 	Trial   bool // Trial is set while the release has yet to show on this node that it works: where it does not come up it is refused, and not tried again.
 }
@@ -43,7 +44,7 @@ type Step struct {
 	Slot int
 }
 
-// Plan lists the steps from have to want: stops first, then replacements and starts. A rollout goes one slot at a time per app, and ends
+// Plan lists the steps from have to want: stops first, then replacements and starts. A rollout goes in waves, and ends
 // where a release was refused: the slots that serve stay as they are. Plan of a state that matches is empty.
 func Plan(want []Want, have []Have) []Step {
 	byApp := make(map[string][]Have)
@@ -57,8 +58,7 @@ func Plan(want []Want, have []Have) []Step {
 		slots := byApp[w.App]
 		steps = append(steps, surplus(w, slots)...)
 		if !w.Stopped {
-			steps = append(steps, missing(w, slots)...)
-			steps = append(steps, rollout(w, slots)...)
+			steps = append(steps, firstAlone(w, slots, append(rollout(w, slots), missing(w, slots)...))...)
 		}
 	}
 	for app, slots := range byApp {
@@ -107,13 +107,29 @@ func missing(w Want, slots []Have) []Step {
 	return steps
 }
 
-// rollout returns the replacements that may begin now: at once every outdated slot that serves nobody, and of those that serve the
-// first, if no replacement is under way. Where a release on trial was refused there is none: an outdated slot that is down for the moment
+// growth is how many workers, or servers, may change for each one that has proved the release.
+const growth = 3
+
+// firstAlone limits the steps of a release on trial to one worker, until that one is ready.
+func firstAlone(w Want, slots []Have, steps []Step) []Step {
+	switch {
+	case !w.Trial || slices.ContainsFunc(slots, func(h Have) bool { return h.Release == w.Release && h.Ready }):
+		return steps
+	case slices.ContainsFunc(slots, func(h Have) bool {
+		return !h.Ending && (h.Release == w.Release || h.Replacing == w.Release || h.Refused == w.Release)
+	}):
+		return nil
+	}
+	return steps[:min(len(steps), 1)]
+}
+
+// rollout returns the replacements that may begin now: at once every outdated slot that serves nobody, and of those that serve as many as
+// the wave has room for. Where a release on trial was refused there is none: an outdated slot that is down for the moment
 // comes back with what is known to work. Any other release is known to work, or wanted whatever becomes of it, and is tried again.
 func rollout(w Want, slots []Have) []Step {
 	slices.SortFunc(slots, func(a, b Have) int { return cmp.Compare(a.Slot, b.Slot) })
-	var steps []Step
-	next, busy := -1, false
+	var steps, serving []Step
+	busy, proven := 0, 0
 	for _, h := range slots {
 		switch {
 		case h.Ending || h.Slot >= w.Workers:
@@ -121,21 +137,21 @@ func rollout(w Want, slots []Have) []Step {
 			return nil
 		case h.Refused == w.Release && h.Release != w.Release && h.Resting: // the others need not wait for it
 		case h.Replacing == w.Release:
-			busy = true
+			busy++
 		case h.Release == w.Release && h.Replacing != 0: // the release that its successor is of was taken back
 			steps = append(steps, Step{Replace, w.App, h.Slot})
-			busy = true
+			busy++
+		case h.Release == w.Release && h.Ready:
+			proven++
 		case h.Release == w.Release:
-			busy = busy || !h.Ready
+			busy++
 		case !h.Ready || h.Replacing != 0:
 			steps = append(steps, Step{Replace, w.App, h.Slot})
-			busy = true
-		case next < 0:
-			next = h.Slot
+			busy++
+		default:
+			serving = append(serving, Step{Replace, w.App, h.Slot})
 		}
 	}
-	if next >= 0 && !busy {
-		steps = append(steps, Step{Replace, w.App, next})
-	}
-	return steps
+	room := max(min(w.Wave, growth*proven), 1) - busy
+	return append(steps, serving[:max(min(room, len(serving)), 0)]...)
 }

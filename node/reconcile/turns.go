@@ -16,6 +16,7 @@ type Rolling struct {
 	Peers  []Peer   // Peers are all nodes of the cluster.
 	Leader string   // Leader is the node that gives the turns.
 	Hold   int      // Hold is after how many turns the others wait until somebody promotes the release; 0 = they do not (count).
+	Wave   int      // Wave is the most workers that are replaced at a time in the cluster; 0 means one.
 }
 
 // Peer is one node in the picture.
@@ -23,6 +24,8 @@ type Peer struct {
 	Name     string
 	Down     time.Duration // Down is for how long it has not lived; 0 while it lives.
 	Left     bool          // Left: it said goodbye.
+	Wave     int           // Wave is the most workers that it replaces at a time; 0 if it runs none.
+	Proven   bool          // Proven: a worker of the release that it may run has stayed up.
 	Done     bool          // Done: all its workers are ready, and of the release that it may run.
 	Failed   bool          // Failed: a worker of that release does not run.
 	Why      string        // Why says how it failed, or how far it is.
@@ -38,49 +41,72 @@ type Move uint8
 // The moves.
 const (
 	Wait   Move = iota // Wait: the node whose turn it is works on.
-	Turn               // Turn: the node gets its turn.
+	Turn               // Turn: the nodes get their turn.
 	Finish             // Finish: all have it.
 	Refuse             // Refuse: it failed on the node; all go back.
 )
 
-// Next decides how a rollout goes on, and which node that is about. Nodes have their turn by name, the leader last: what a broken
-// release does to its server should not cost the cluster the one that watches over the rollout. None has it before all have the files: what cannot arrive somewhere
-// is refused before any worker is replaced. Why is the reason of a refusal.
-func Next(r Rolling) (move Move, node, why string) {
-	var rest []Peer
-	waiting := false
+// Next decides how a rollout goes on, and which nodes that is about. None has its turn before all have the files: what cannot arrive
+// somewhere is refused before any worker is replaced. Why is the reason of a refusal.
+func Next(r Rolling) (move Move, nodes []string, why string) {
+	var turned, rest []Peer
+	fetching, working := false, false
 	for _, p := range r.Peers {
 		switch {
 		case p.Left || p.Down > Absence:
 		case p.Unfit != "":
-			return Refuse, p.Name, p.Unfit
+			return Refuse, []string{p.Name}, p.Unfit
 		case p.Fetching:
-			waiting = true
+			fetching = true
 		case !slices.Contains(r.Turns, p.Name):
 			rest = append(rest, p)
 		case p.Failed:
-			return Refuse, p.Name, p.Why
-		case p.Done:
-		case p.Down == 0 && p.Working > p.Limit:
-			return Refuse, p.Name, fmt.Sprintf("not done after %s (%s)", p.Limit, p.Why)
+			return Refuse, []string{p.Name}, p.Why
+		case !p.Done && p.Down == 0 && p.Working > p.Limit:
+			return Refuse, []string{p.Name}, fmt.Sprintf("not done after %s (%s)", p.Limit, p.Why)
 		default:
-			waiting = true
+			turned, working = append(turned, p), working || !p.Done
 		}
 	}
-	slices.SortFunc(rest, func(a, b Peer) int {
-		return cmp.Or(later(a.Name == r.Leader, b.Name == r.Leader), cmp.Compare(a.Name, b.Name))
-	})
-	switch {
-	case waiting:
-		return Wait, "", ""
-	case len(rest) == 0:
-		return Finish, "", ""
-	case r.Hold > 0 && len(r.Turns) >= r.Hold:
-		return Wait, "", ""
-	case rest[0].Down > 0: // it may be back in a moment
-		return Wait, "", ""
+	if !fetching && !working && len(rest) == 0 {
+		return Finish, nil, ""
 	}
-	return Turn, rest[0].Name, ""
+	if nodes = nextWave(r, turned, rest); fetching || len(nodes) == 0 {
+		return Wait, nil, ""
+	}
+	return Turn, nodes, ""
+}
+
+// nextWave chooses the nodes whose turn begins now, by name. The leader waits until the release has proved itself on all others: a broken
+// release should not take down the server that watches the rollout. Nodes without workers prove nothing, and come after it.
+func nextWave(r Rolling, turned, rest []Peer) (nodes []string) {
+	slices.SortFunc(rest, func(a, b Peer) int {
+		return cmp.Or(later(a.Wave == 0, b.Wave == 0), later(a.Name == r.Leader, b.Name == r.Leader), cmp.Compare(a.Name, b.Name))
+	})
+	var busyNodes, busyWorkers, proven, unproven int
+	count := func(p Peer) {
+		if p.Wave > 0 && !p.Done {
+			busyNodes, busyWorkers = busyNodes+1, busyWorkers+p.Wave
+		}
+		if p.Wave > 0 && (p.Proven || p.Done) {
+			proven++
+		} else if p.Wave > 0 {
+			unproven++
+		}
+	}
+	for _, p := range turned {
+		count(p)
+	}
+	for _, p := range rest {
+		held := r.Hold > 0 && len(r.Turns)+len(nodes) >= r.Hold
+		full := busyNodes > 0 && (busyNodes >= growth*proven || busyWorkers+p.Wave > r.Wave)
+		if held || full || p.Down > 0 || unproven > 0 && (p.Wave == 0 || p.Name == r.Leader) { // one that is down may be back in a moment
+			break
+		}
+		nodes = append(nodes, p.Name)
+		count(Peer{Wave: p.Wave})
+	}
+	return nodes
 }
 
 // later orders what is false before what is true.
@@ -92,19 +118,4 @@ func later(a, b bool) int {
 		return 1
 	}
 	return -1
-}
-
-// Answered is how many requests the workers of a release have answered, and how many of them with an error of the server's (count).
-type Answered struct{ Requests, Failed uint64 }
-
-// fewest is from how many failed requests on an error rate says something (count).
-const fewest = 10
-
-// Worse reports whether a release fails at clearly more requests than the one before: more than twice as often, and one in a hundred more.
-func Worse(now, before Answered) bool {
-	if now.Failed < fewest {
-		return false
-	}
-	rate, usual := float64(now.Failed)/float64(now.Requests), float64(before.Failed)/float64(max(before.Requests, 1))
-	return rate > 2*usual && rate > usual+0.01
 }

@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -9,7 +11,7 @@ import (
 func TestNext(t *testing.T) {
 	const limit = time.Minute
 	is := func(name string, change func(*Peer)) Peer {
-		p := Peer{Name: name, Limit: limit, Why: "0 of 2 ready"}
+		p := Peer{Name: name, Wave: 1, Limit: limit, Why: "0 of 2 ready"}
 		change(&p)
 		return p
 	}
@@ -55,7 +57,8 @@ func TestNext(t *testing.T) {
 		{"one that is forgotten", []string{"x", "a"}, []Peer{is("a", done)}, "finish"},
 		{"a cluster of one", nil, []Peer{is("a", idle)}, "turn a"},
 	} {
-		move, node, why := Next(Rolling{Turns: c.turns, Peers: c.peers, Leader: "a"})
+		move, nodes, why := Next(Rolling{Turns: c.turns, Peers: c.peers, Leader: "a"})
+		node := strings.Join(nodes, " ")
 		got := map[Move]string{Wait: "wait", Turn: "turn " + node, Finish: "finish", Refuse: fmt.Sprintf("refuse %s: %s", node, why)}[move]
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
@@ -65,16 +68,16 @@ func TestNext(t *testing.T) {
 
 // TestHeldRollout goes no further than it may until it is promoted, and is refused all the same where it fails.
 func TestHeldRollout(t *testing.T) {
-	r := Rolling{Turns: []string{"b"}, Peers: []Peer{{Name: "a"}, {Name: "b", Done: true}, {Name: "c"}}, Leader: "a", Hold: 1}
+	r := Rolling{Turns: []string{"b"}, Peers: []Peer{{Name: "a", Wave: 1}, {Name: "b", Done: true}, {Name: "c", Wave: 1}}, Leader: "a", Hold: 1}
 	if move, _, _ := Next(r); move != Wait {
 		t.Errorf("held: %d", move)
 	}
 	r.Hold = 2
-	if move, node, _ := Next(r); move != Turn || node != "c" {
+	if move, node, _ := Next(r); move != Turn || !slices.Equal(node, []string{"c"}) {
 		t.Errorf("two may: %d %s", move, node)
 	}
 	r.Hold, r.Peers[1] = 1, Peer{Name: "b", Failed: true, Why: "it fell"}
-	if move, node, why := Next(r); move != Refuse || node != "b" || why != "it fell" {
+	if move, node, why := Next(r); move != Refuse || node[0] != "b" || why != "it fell" {
 		t.Errorf("it fails: %d %s %s", move, node, why)
 	}
 }

@@ -194,8 +194,10 @@ func holderOf(port uint16) int {
 	if len(inodes) == 0 {
 		return 0
 	}
+	// The node comes first: its workers have duplicates of its sockets, and are no programs that the operator should stop.
+	own, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", os.Getpid()))
 	all, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, fd := range all {
+	for _, fd := range append(own, all...) {
 		if inodes[procfs.Link(fd)] {
 			pid, _ := strconv.Atoi(strings.Split(fd, "/")[2])
 			return pid

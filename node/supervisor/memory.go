@@ -36,7 +36,7 @@ func (m *minder) weigh(p *process, now time.Time) {
 	if limit == 0 {
 		return
 	}
-	used := treeMemory(p.PID)
+	used := TreeMemory(p.PID)
 	if used <= limit {
 		p.grown = time.Time{}
 		return
@@ -86,8 +86,8 @@ func (m *minder) tidyRations() {
 
 func megabytes(b uint64) string { return fmt.Sprintf("%d MiB", b>>20) }
 
-// treeMemory is the resident memory of a process with all its descendants, in bytes.
-func treeMemory(pid int) uint64 {
+// TreeMemory is the resident memory of a process with all its descendants, in bytes.
+func TreeMemory(pid int) uint64 {
 	dir := filepath.Join("/proc", strconv.Itoa(pid))
 	raw, err := os.ReadFile(filepath.Join(dir, "statm"))
 	f := strings.Fields(string(raw))
@@ -101,7 +101,7 @@ func treeMemory(pid int) uint64 {
 		raw, _ := os.ReadFile(list) // a thread that has ended has none
 		for _, child := range strings.Fields(string(raw)) {
 			if n, err := strconv.Atoi(child); err == nil {
-				sum += treeMemory(n)
+				sum += TreeMemory(n)
 			}
 		}
 	}

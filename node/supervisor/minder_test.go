@@ -76,7 +76,7 @@ func TestMemoryOfATree(t *testing.T) {
 	st := b.ready(1)
 	b.eventually("memory", func() bool {
 		b.sup.poke() // asked again at once
-		return treeMemory(st.PID) > 150<<20
+		return TreeMemory(st.PID) > 150<<20
 	})
 }
 

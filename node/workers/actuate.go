@@ -16,12 +16,13 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 		return nil, nil, false
 	}
 	resync := w.review.begin(c, w.plane.Supervisor.Status)
-	deleted := false
+	deleted, memory := false, memoryBudget{}
 	for name := range w.review.apps {
 		app, exists := c.Apps.Lookup(name)
 		wanted, slots := reconcile.Want{App: name, Stopped: true}, w.slotsOf(name)
-		if exists {
+		if exists && !w.RunsDeleted(app) {
 			wanted = w.wantOf(c, app)
+			wanted.Wave = memory.limit(wanted, w.plane.Supervisor.StatusOf(name))
 		}
 		deleted = deleted || !exists
 		if resync && reconcile.AtRest(wanted, slots) && !app.Placement.Once() { // a lease may end at any time
@@ -41,7 +42,8 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 func (w *Workers) wantOf(c *spec.Cluster, app spec.App) reconcile.Want {
 	trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
 	app, _ = c.For(app, w.cluster.Node)
-	return reconcile.Want{App: app.Name, Workers: w.Wanted(app), Release: app.Release, Stopped: app.Stopped, Trial: trial}
+	workers := w.Wanted(app)
+	return reconcile.Want{App: app.Name, Workers: workers, Wave: app.WaveSize(workers), Release: app.Release, Stopped: app.Stopped, Trial: trial}
 }
 
 func (w *Workers) slotsOf(app string) (have []reconcile.Have) {
@@ -62,7 +64,7 @@ func (w *Workers) Do(s reconcile.Step) {
 	}
 	c := w.cluster.State()
 	app, ok := c.Apps.Lookup(s.App)
-	if !ok {
+	if planned := w.review.seen; !ok || planned != nil && app.Created != planned.Apps.Named(s.App).Created {
 		return // the next round sees it gone
 	}
 	app, _ = c.For(app, w.cluster.Node)
@@ -91,7 +93,14 @@ func (w *Workers) Do(s reconcile.Step) {
 		order = supervisor.StopFirst
 	}
 	w.ended.note(slotID{s.App, s.Slot}, app, all)
-	started.Restart.Asleep = waits(c, app, time.Now()) || w.ended.has(slotID{s.App, s.Slot}, app)
+	started.Restart.Asleep = waits(c, app, time.Now()) || w.ended.has(slotID{s.App, s.Slot}, app) || w.former.hasRun(app)
+	if !app.Step.IsZero() {
+		turn := w.steps.turnOf(app, w.cluster.Node, s.Slot, all)
+		if turn == stepWaits {
+			return // the commit of the claim, or the end of the former run, brings the next round
+		}
+		started.Restart.Asleep = turn == stepSleeps
+	}
 	w.plane.Supervisor.Start(s.Slot, started, order)
 }
 

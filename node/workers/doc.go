@@ -5,5 +5,6 @@
 // Concurrency: Run owns all that changes; Wanted and Elsewhere may be called from several goroutines.
 //
 // Read workers.go (how many), actuate.go (steps), spec.go (an app as the supervisor starts it), review.go (which apps a round looks at), jobs.go (when
-// jobs run), static.go (static sites), then lease.go (once in the cluster).
+// jobs run), steps.go (migrations), memory.go (the size of waves), former.go (workers of the past), static.go (static sites), then
+// lease.go (once in the cluster).
 package workers

@@ -30,6 +30,9 @@ func waits(c *spec.Cluster, app spec.App, now time.Time) bool {
 // asked reports whether the release of a job came because an operator wanted it to run: it is the first one, or the same as the one before.
 func asked(c *spec.Cluster, app spec.App) bool {
 	history := c.History[app.Name]
+	if served, ok := c.Served(app.Name); ok { // a refused release with the same files is no reason
+		return served.App.SameProcess(app)
+	}
 	return len(history) == 0 || history[len(history)-1].App.SameProcess(app)
 }
 
@@ -89,7 +92,7 @@ func (w *Workers) noteRuns(ctx context.Context) {
 	}
 	for _, s := range slots {
 		app := c.Apps.Named(s.App)
-		if !app.Restart.Off || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
+		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
 			continue
 		}
 		if began := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < began {

@@ -39,12 +39,15 @@ type Workers struct {
 	lease   lease
 	ended   endedRuns // only the reconcile loop uses it
 	review  review
+	steps   *stepRunner
+	former  formerRun
 	once    spec.Selection // the apps that are to run once in the cluster
 }
 
 // New returns the workers of this server, of which none is started yet.
 func New(o Options) *Workers {
-	return &Workers{Files: o.Files, o: o, cluster: o.Cluster, plane: o.Plane, log: o.Logger, ended: make(endedRuns)}
+	return &Workers{Files: o.Files, o: o, cluster: o.Cluster, plane: o.Plane, log: o.Logger, ended: make(endedRuns),
+		steps: newStepRunner()}
 }
 
 // Run makes the workers follow the configuration until ctx ends.
@@ -55,7 +58,7 @@ func (w *Workers) Run(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	wait.Go(func() { w.pokeLoop(ctx, changed) })
 	loop := reconcile.NewLoop(w, changed, w.plane.Supervisor.Changed(), w.Files.Arrived())
-	for _, run := range []func(context.Context){w.keepLease, w.keepRuns} {
+	for _, run := range []func(context.Context){w.keepLease, w.keepRuns, w.keepClaims} {
 		wait.Go(func() { run(ctx) })
 	}
 	w.cluster.AwaitCurrent(ctx) // what runs already goes on meanwhile

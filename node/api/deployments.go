@@ -1,0 +1,91 @@
+package api
+
+import (
+	"strconv"
+	"strings"
+
+	"meshnode/store/spec"
+)
+
+// DeployRequest asks for a deployment of apps, in their order.
+type DeployRequest struct {
+	// Project is the name for a new project; empty for apps that run in place. Apps that have a project stay in it.
+	Project string `json:"project,omitempty"`
+	// Stage is the stage that the apps belong to, like staging.
+	Stage string `json:"stage,omitempty"`
+	// Apps are based on the version in their Modified, which is 0 for a new app.
+	Apps []spec.App `json:"apps"`
+	// Renew names the apps that get new workers even if nothing has changed.
+	Renew []string `json:"renew,omitempty"`
+	// SkipSteps gives steps their new settings without running them.
+	SkipSteps bool `json:"skip_steps,omitempty"`
+	// Canary and Share are as in StartRequest.
+	Canary int `json:"canary,omitempty"`
+	Share  int `json:"share,omitempty"`
+	// Parallel is how many apps change at a time.
+	Parallel int `json:"parallel"`
+	// Settle is how long workers without predecessors must stay up, in seconds.
+	Settle float64 `json:"settle_seconds"`
+}
+
+func (r DeployRequest) note(to *draft) {
+	names := make([]string, len(r.Apps))
+	for i, app := range r.Apps {
+		names[i] = app.Name
+	}
+	to.about(strings.Join(names, ","))
+}
+
+// ProjectRollbackRequest asks for all apps of a project as they were before its last deployment.
+type ProjectRollbackRequest struct {
+	// Force goes back although the last deployment has gone back by itself.
+	Force bool `json:"force,omitempty"`
+}
+
+// Deployment is a change of several apps that the leader carries out.
+type Deployment struct {
+	ID      uint64           `json:"id"`                // number of the change that proposed it; 0 if nothing had to change
+	Project string           `json:"project,omitempty"` // missing for apps that run in place
+	State   string           `json:"state"`             // `running`, `held`, `done`, `failed` or `rolled-back`
+	Atomic  bool             `json:"atomic"`            // all apps go back if one fails
+	Apps    []DeploymentItem `json:"apps"`              // the apps that change, in their order
+	Notes   []string         `json:"notes,omitempty"`   // what the operator should know, in the answer to a request
+}
+
+// DeploymentHeld is the State of a deployment that waits for its promotion.
+const DeploymentHeld = "held"
+
+// TakenBack is the reason of a release that an operator has cancelled.
+const TakenBack = "taken back with meshnode rollback"
+
+// DeploymentItem is one app of a deployment.
+type DeploymentItem struct {
+	App     string    `json:"app"`
+	Step    bool      `json:"step,omitempty"`     // later apps wait for its end
+	State   string    `json:"state"`              // `waiting`, `running`, `done`, `failed`, `rolled-back` or `skipped`
+	Release uint64    `json:"release"`            // the release that the deployment gives it
+	Index   uint64    `json:"index"`              // number of the change with which it began; 0 if it has not
+	Why     string    `json:"why,omitempty"`      // why it has failed, gone back or been left out
+	Node    string    `json:"node,omitempty"`     // where it has failed
+	Tail    []string  `json:"tail,omitempty"`     // last output of the worker that failed
+	Live    *Progress `json:"progress,omitempty"` // how far the servers are, while it is running
+}
+
+func (d Deployment) note(to *draft) {
+	if d.ID != 0 {
+		to.note("deployment", strconv.FormatUint(d.ID, 10))
+	}
+	to.note("project", d.Project)
+}
+
+func (d Deployment) filled() Deployment {
+	d.Apps = filled(d.Apps)
+	return d
+}
+
+// Membership is what an app belongs to.
+type Membership struct {
+	Project string   `json:"project,omitempty"` // the project that it was deployed with
+	URLs    []string `json:"urls,omitempty"`    // where its site is reached
+	Step    string   `json:"step,omitempty"`    // of a step: `running`, `done`, `failed` or `skipped`
+}

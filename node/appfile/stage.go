@@ -1,0 +1,93 @@
+package appfile
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"meshnode/store/spec"
+)
+
+var stageName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
+
+const maxStageName = 40
+
+// ValidateStage reports why a word cannot name a stage. It becomes part of host names.
+func ValidateStage(stage string) error {
+	if !stageName.MatchString(stage) || len(stage) > maxStageName {
+		return fmt.Errorf("%q cannot name a stage; use up to %d small letters, digits and dashes, like staging", clip(stage), maxStageName)
+	}
+	return nil
+}
+
+// StagedName is the name of an app in a stage. append_env_to_name may have added the stage already.
+func StagedName(name, stage string) string {
+	if stage == "" {
+		return name
+	}
+	return strings.TrimSuffix(name, "-"+stage) + "-" + stage
+}
+
+// Staged returns the copy of an app for a stage, with a name, a namespace and hosts of its own. original is the app that it is a copy of,
+// if that runs.
+func Staged(app, original spec.App, stage string) (spec.App, error) {
+	app = app.Clone()
+	app.Name = StagedName(app.Name, stage)
+	if app.Namespace != "" {
+		app.Namespace = StagedName(app.Namespace, stage)
+	}
+	if len(app.Web.Hosts) == 0 && len(app.Web.Paths) > 0 {
+		return app, fmt.Errorf("%s has paths and no hosts, so its copy would take its requests; give it hosts", app.Name)
+	}
+	for i, r := range app.Web.Redirects {
+		app.Web.Redirects[i] = stagedRedirect(r, app.Web.Hosts, stage)
+	}
+	for i, host := range app.Web.Hosts {
+		app.Web.Hosts[i] = stagedHost(host, stage)
+	}
+	if len(app.Web.Hosts) > 0 {
+		return withoutOwnPorts(app), nil
+	}
+	for _, addr := range app.Listen {
+		if slices.Contains(original.Listen, addr) {
+			return app, fmt.Errorf("%s would need the address %s, which %s has; give it hosts, or a port that depends on the environment",
+				app.Name, addr, original.Name)
+		}
+	}
+	return app, nil
+}
+
+func stagedHost(host, stage string) string {
+	if domain, wildcard := strings.CutPrefix(host, "*."); wildcard {
+		return "*." + stage + "." + domain
+	}
+	return stage + "." + host
+}
+
+// stagedRedirect keeps a redirect between the app's own hosts within the stage.
+func stagedRedirect(r spec.Redirect, hosts []string, stage string) spec.Redirect {
+	if host, _, _ := r.Host(); host != "" {
+		r.From = stagedHost(host, stage) + strings.TrimPrefix(r.From, host)
+	}
+	if scheme, rest, absolute := strings.Cut(r.To, "://"); absolute {
+		if host, _, _ := strings.Cut(rest, "/"); slices.Contains(hosts, host) {
+			r.To = scheme + "://" + stage + "." + rest
+		}
+	}
+	return r
+}
+
+// withoutOwnPorts leaves the ports of a site to the original. A Node.js worker still gets its PORT.
+func withoutOwnPorts(app spec.App) spec.App {
+	_, set := app.Env["PORT"]
+	if _, secret := app.Process.SecretEnv["PORT"]; len(app.Listen) > 0 && startsNode(app.Command) && !set && !secret &&
+		app.Mode != spec.ModePort && app.Mode != spec.ModeSocket {
+		if _, port, err := net.SplitHostPort(app.Listen[0]); err == nil {
+			app = app.WithSetting(spec.VariableOverride+"PORT", spec.App{Env: map[string]string{"PORT": port}})
+		}
+	}
+	app.Listen, app.Clients.ProxyProtocol = nil, slices.DeleteFunc(app.Clients.ProxyProtocol, func(a string) bool { return a != spec.AllAddresses })
+	return app
+}

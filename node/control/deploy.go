@@ -1,0 +1,176 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"meshnode/mesh"
+	"meshnode/node/api"
+	"meshnode/node/deployment"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// deploy checks the apps of a request, and proposes their deployment.
+func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) (api.Deployment, error) {
+	if len(in.Apps) == 0 || len(in.Apps) > spec.MaxItems {
+		return api.Deployment{}, api.Errorf(api.CodeInvalid, "", "a deployment has 1 to %d apps, and not %d", spec.MaxItems, len(in.Apps))
+	}
+	all, err := c.reportsForDeployment(ctx, in.Apps)
+	if err != nil {
+		return api.Deployment{}, err
+	}
+	state := c.cluster.State()
+	project, notes := projectOf(in, state, all)
+	r := deployment.Request{RunsSteps: !in.SkipSteps, Deployment: spec.Deployment{Project: project, Stage: in.Stage,
+		Parallel: max(in.Parallel, 1), Settle: min(max(in.Settle, 0), spec.MaxTimeout), Share: in.Share}}
+	if r.Deployment.Hold = c.canaryServers(in.Canary, in.Share); r.Deployment.Hold > 0 && c.cluster.Alive() < 2 {
+		return api.Deployment{}, noCanary(cmp.Or(project, in.Apps[0].Name))
+	}
+	checked := make(map[string]bool)
+	for _, app := range in.Apps {
+		if !app.Bundle.IsZero() { // the folder of an app's shared files never changes
+			app.Bundle.Project = cmp.Or(state.Apps.Named(app.Name).Bundle.Project, project)
+		}
+		w := deployment.Wanted{Renew: slices.Contains(in.Renew, app.Name)}
+		if w.App, err = c.prepare(ctx, app, checked); err == nil {
+			err = c.fits(w.App, all)
+		}
+		if err != nil && (project != "" || api.CodeOf(err) != api.CodeInvalid) {
+			return api.Deployment{}, err
+		} else if err != nil { // apps that run in place fail one by one
+			w.App, w.Refusal = app, spec.Clip(err.Error(), spec.MaxWhyBytes)
+		}
+		r.Apps = append(r.Apps, w)
+	}
+	out, err := c.propose(ctx, r, state, all)
+	out.Notes = notes
+	return out, err
+}
+
+// reportsForDeployment asks all servers about some apps. It refuses if a server could not read a deployment.
+func (c *apps) reportsForDeployment(ctx context.Context, apps []spec.App) (map[string]api.LocalStatus, error) {
+	scope := api.Brief()
+	for _, app := range apps {
+		scope.Apps = append(scope.Apps, app.Name)
+	}
+	all, err := c.reports(ctx, scope)
+	if err != nil {
+		return nil, err
+	}
+	inUse := len(c.cluster.State().Deployments) > 0
+	for name, m := range c.cluster.Members() {
+		// A server that is down would halt at the record when it returns.
+		older := m.Status == mesh.Failed && m.Version != c.cluster.Version && !inUse
+		if l, answered := all[name]; older || answered && (l.Server == nil || l.Server.Frames < fsm.VersionOfDeployments) {
+			return nil, api.Errorf(api.CodeOutdated, "upgrade that server first",
+				"the server %s runs an older release of meshnode, which cannot change several apps as one unit", name)
+		}
+	}
+	return all, nil
+}
+
+// projectOf returns the project of a request, and warnings about it.
+func projectOf(in api.DeployRequest, state *spec.Cluster, all map[string]api.LocalStatus) (project string, notes []string) {
+	if in.Project == "" {
+		return "", nil
+	}
+	owner := make(map[string]spec.App) // of each shared path
+	for _, app := range in.Apps {
+		old := state.Apps.Named(app.Name)
+		project = cmp.Or(project, old.ProjectName())
+		for _, path := range app.Bundle.SharedPaths {
+			if other, shared := owner[path]; !shared && !old.Bundle.IsZero() {
+				owner[path] = old
+			} else if !old.Bundle.IsZero() && other.Bundle.Project != old.Bundle.Project {
+				notes = append(notes, fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and shared/%s",
+					other.Name, old.Name, path, other.Bundle.Project, old.Bundle.Project))
+			}
+		}
+	}
+	for _, app := range in.Apps { // a deleted project finds its shared files again
+		for _, l := range all {
+			if slices.Contains(l.SharedFolders, app.Name) && len(state.AppsOf(app.Name)) == 0 {
+				project = cmp.Or(project, app.Name)
+			}
+		}
+	}
+	return cmp.Or(project, in.Project), notes
+}
+
+// propose commits the deployment of a request, unless nothing would change or the same one is open already.
+func (c *apps) propose(ctx context.Context, r deployment.Request, state *spec.Cluster, all map[string]api.LocalStatus) (
+	api.Deployment, error,
+) {
+	if open, busy := openDeployment(r, state); busy {
+		if deployment.Repeats(r, open, state) {
+			return c.shownDeployment(ctx, open), nil
+		}
+		return api.Deployment{}, stillDeploying(open)
+	}
+	r.Deployment.Time = time.Now().Unix()
+	d, err := deployment.Compose(r, state, all)
+	if errors.Is(err, deployment.ErrNoCanary) {
+		return api.Deployment{}, noCanary(r.Apps[0].App.Name)
+	}
+	if len(d.Items) == 0 {
+		return api.Deployment{Project: d.Project, State: string(spec.Done)}, nil
+	}
+	if err := checkVersions(ctx, r, d, state); err != nil {
+		return api.Deployment{}, err
+	}
+	id, err := c.cluster.Propose(ctx, fsm.Command{Deploy: &fsm.Deploy{Deployment: d}})
+	if err != nil {
+		return api.Deployment{}, err
+	}
+	d, _ = c.cluster.State().Deployment(id)
+	return describeDeployment(d, c.cluster.State()), nil
+}
+
+// checkVersions refuses a deployment that is based on outdated apps, or would cross a rollout. It notes the changed keys for the audit.
+func checkVersions(ctx context.Context, r deployment.Request, d spec.Deployment, state *spec.Cluster) error {
+	var changed []string
+	for _, w := range r.Apps {
+		old := state.Apps.Named(w.App.Name)
+		switch i := d.IndexOf(w.App.Name); {
+		case i < 0 || d.Items[i].Want == nil:
+		case old.Rollout.Open():
+			return still(old)
+		case old.Modified != w.App.Modified:
+			return api.Errorf(api.CodeConflict, "look at it and try again", "%s was changed by somebody else at the same time", w.App.Name)
+		default:
+			changed = append(changed, changedIn(old, w.App)...)
+		}
+	}
+	slices.Sort(changed)
+	api.Note(ctx, "changed", strings.Join(slices.Compact(changed), ","))
+	return nil
+}
+
+// openDeployment returns the deployment that has locked the project or an app of a request.
+func openDeployment(r deployment.Request, state *spec.Cluster) (spec.Deployment, bool) {
+	open, busy := state.DeployingProject(r.Deployment.Project)
+	for _, w := range r.Apps {
+		if !busy {
+			open, busy = state.Deploying(w.App.Name)
+		}
+	}
+	return open, busy
+}
+
+// stillDeploying is the refusal of a change that would cross an open deployment.
+func stillDeploying(d spec.Deployment) error {
+	item := d.Items[max(slices.IndexFunc(d.Items, func(i spec.Item) bool { return i.State == spec.Running }), 0)]
+	word := api.Word(cmp.Or(d.Project, item.App))
+	if d.Hold > 0 {
+		return api.Errorf(api.CodeConflict, fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", word, word),
+			"release %d of %s is a canary, and waits to be promoted", item.Release, item.App)
+	}
+	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+word,
+		"release %d of %s is still being rolled out", item.Release, item.App)
+}

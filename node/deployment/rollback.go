@@ -1,0 +1,80 @@
+package deployment
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"meshnode/store/spec"
+)
+
+// RollbackOf returns the apps of a project as they were before its last deployment. Apps that it added are stopped, so that they keep
+// their settings and secrets.
+func RollbackOf(project string, c *spec.Cluster) (wanted []Wanted, err error) {
+	for _, undo := range undoOf(project, c) {
+		now, exists := c.Apps.Lookup(undo.App)
+		if !exists || now.ProjectName() != project {
+			continue
+		}
+		back := now.Clone()
+		switch past, kept := c.Past(undo.App, undo.Release); {
+		case undo.Release == 0 || undo.Release == now.Release:
+			back.Stopped = undo.Release == 0
+		case !kept:
+			return nil, fmt.Errorf("release %d of %s is not kept any more", undo.Release, undo.App)
+		default:
+			back = Former(past.App, now)
+			back.Stopped = now.Stopped
+		}
+		wanted = append(wanted, Wanted{App: back})
+	}
+	if len(wanted) == 0 {
+		return nil, fmt.Errorf("%s has no former release that served", project)
+	}
+	return wanted, nil
+}
+
+// undoOf is the recorded way back. If an older command line has deployed since, it is every app's last release with other files.
+func undoOf(project string, c *spec.Cluster) []spec.Undo {
+	recorded := c.Projects[project].Undo
+	if slices.ContainsFunc(recorded, func(u spec.Undo) bool { return c.Apps.Named(u.App).Bundle.Name == u.Bundle && u.Bundle != "" }) {
+		return recorded
+	}
+	apps := c.AppsOf(project)
+	var newest spec.App
+	for _, app := range apps {
+		if !app.Bundle.IsZero() && app.Since >= newest.Since {
+			newest = app
+		}
+	}
+	var undo []spec.Undo
+	for _, app := range apps {
+		for _, past := range slices.Backward(c.History[app.Name]) {
+			if app.Bundle.Name == newest.Bundle.Name && past.Refused == "" && past.App.Bundle.Name != app.Bundle.Name {
+				undo = append(undo, spec.Undo{App: app.Name, Release: past.App.Release})
+				break
+			}
+		}
+	}
+	return undo
+}
+
+// Former returns a former release as a rollback restores it. The shared paths and secret variables that came later stay.
+func Former(past, now spec.App) spec.App {
+	back := past.Clone().Scaled(now)
+	back.Standing, back.Bundle = now.Standing, back.Bundle.Sharing(now.Bundle)
+	if back.Stopped = false; back.Order == spec.OrderRestart {
+		back.Order = spec.OrderStartFirst
+	}
+	kept := []string{spec.WorkersOverride, spec.TotalOverride, spec.PinnedOverride, spec.ServersOverride}
+	for _, name := range slices.Sorted(maps.Keys(now.Process.SecretEnv)) {
+		_, secret := past.Process.SecretEnv[name]
+		if _, plain := past.Env[name]; !plain && !secret && name != spec.BasicAuthPassword {
+			back, kept = back.WithSetting(spec.VariableOverride+name, now), append(kept, spec.VariableOverride+name)
+		}
+	}
+	for _, key := range kept {
+		back = back.WithOverride(key, slices.Contains(now.Overrides(), key))
+	}
+	return back
+}
