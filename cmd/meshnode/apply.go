@@ -76,7 +76,7 @@ func (f *changeFlags) apply(ctx context.Context, c *console, file *fileFlags, lo
 		}
 		have, err := existing(ctx, client, apps)
 		if err == nil {
-			err = errors.Join(refuseDeployed(apps, have), refuseElsewhere(apps, have, file.guessed()), remember(apps, have, ch.flags))
+			err = errors.Join(refuseDeployed(apps, have), refuseElsewhere(apps, have, file.guessed()), remember(c, apps, have, ch.flags))
 		}
 		if err != nil {
 			return err
@@ -93,22 +93,40 @@ func (f *changeFlags) apply(ctx context.Context, c *console, file *fileFlags, lo
 		if text := ch.shown(names, have, want); text != "" {
 			c.say("%s", strings.TrimSuffix(text, "\n"))
 		}
-		return f.run(ctx, c, client, names, change{
+		each := change{
 			done: func(o outcome) string {
 				if want[o.App].Stopped {
 					return o.App + ": is known and stopped; start it with: meshnode start " + api.Word(o.App)
 				}
 				return running(o)
 			},
-			same:        ch.remedy,
-			independent: func(name string) bool { return isIndependent(have[name], want[name]) },
-			step:        func(name string) bool { return isStep(want[name]) },
+			same: ch.remedy, before: have,
 			do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 				old, known := have[name]
 				return ch.do(ctx, client, old, want[name], known)
 			},
-		})
+		}
+		req := ch.request(names, have, want)
+		if !hasStep(req.Apps, have) && (f.detach || len(names) == 1) { // there is no order to keep
+			return f.run(ctx, c, client, names, each)
+		}
+		return f.propose(ctx, c, client, req, each)
 	})
+}
+
+// request is the deployment that makes apps what a file says.
+func (ch fileChange) request(names []string, have, want map[string]spec.App) (req api.DeployRequest) {
+	for _, name := range names {
+		app := want[name]
+		if old, known := have[name]; known && ch.renews(old, app) {
+			req.Renew = append(req.Renew, name)
+		}
+		if ch.order == spec.OrderStopFirst && app.Order == spec.OrderStartFirst && !app.Job() {
+			app.Order = spec.OrderRestart // this time only
+		}
+		req.Apps = append(req.Apps, app)
+	}
+	return req
 }
 
 // shown is what changes, in the words of plan. Of an app that is new there is nothing to compare, and of one that stays nothing to tell.
@@ -156,11 +174,7 @@ func (ch fileChange) do(ctx context.Context, client *api.Client, old, app spec.A
 
 // existing returns those of the apps that the cluster has, by name, as it has them.
 func existing(ctx context.Context, client *api.Client, apps []spec.App) (map[string]spec.App, error) {
-	names := make([]string, len(apps))
-	for i, app := range apps {
-		names[i] = app.Name
-	}
-	have, err := client.Apps(ctx, names)
+	have, err := client.Apps(ctx, namesOf(apps))
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -47,6 +48,12 @@ func (o outcome) exitCode() int {
 	return exitDone
 }
 
+// How many apps change at a time. Each of them has extra workers for a moment.
+const (
+	defaultParallel = 10
+	maxParallel     = 64
+)
+
 // changeFlags are the flags of the verbs that change an app.
 type changeFlags struct {
 	*target
@@ -72,7 +79,13 @@ func declareStarting(fs *flag.FlagSet) *changeFlags {
 		}
 		return nil
 	})
-	fs.Func("parallel", "`n` how many apps of a file change at a time (default 10)", f.setParallel)
+	fs.Func("parallel", "`n` how many apps of a file change at a time (default 10)", func(word string) (err error) {
+		if f.parallel, err = strconv.Atoi(word); err != nil || f.parallel < 1 {
+			return fmt.Errorf("%q is no number of apps; give 1 or more", word)
+		}
+		f.parallel = min(f.parallel, maxParallel)
+		return nil
+	})
 	return f
 }
 
@@ -82,10 +95,10 @@ type change struct {
 	done func(o outcome) string // the result in words
 	same string                 // what to do with an app that do found unchanged
 	any  bool                   // it is done when the nodes run what they may, however far a rollout is
-	step func(app string) bool  // the apps behind this one wait until it has ended, and are left as they are if it fails; nil = none is such a step
 
-	// independent reports whether an app may change while its neighbours do; nil = each app waits for the one before.
-	independent func(app string) bool
+	before     api.Apps // the apps as the command has read them, where it proposes a deployment
+	undoes     bool     // an app that goes back is what the operator wants
+	sparesStep bool     // a step is changed only if it is named itself
 }
 
 // remind shows what is left of a release that was refused, and what to do about it: its files lie on the servers.
@@ -113,14 +126,10 @@ func (ch change) result(o outcome) string {
 	return ch.done(o)
 }
 
-// one changes one app and waits for the end.
-func (f *changeFlags) one(ctx context.Context, c *console, client *api.Client, t *turn, ch change) (outcome, error) {
-	name := t.app
-	o := outcome{App: name, Outcome: outcomeFailed, Nodes: []api.NodeProgress{}}
-	changed, err := ch.do(ctx, client, name)
-	if err == nil || errors.Is(err, errUnchanged) {
-		t.committed.pass()
-	}
+// await waits for the end of one app's change, to which the node has answered with changed and err.
+func (r *report) await(ctx context.Context, name string, changed api.Change, err error) (outcome, error) {
+	f, c, client := r.changeFlags, r.console, r.client
+	o := outcome{App: name, Outcome: outcomeFailed}
 	switch {
 	case errors.Is(err, errUnchanged):
 		o.Outcome, o.Release = outcomeUnchanged, changed.Release
@@ -138,13 +147,12 @@ func (f *changeFlags) one(ctx context.Context, c *console, client *api.Client, t
 		o.Outcome = outcomeOpen
 		return o, nil
 	}
-	o, err = (&waiter{console: c, client: client, limit: f.wait, any: ch.any}).wait(ctx, o)
+	o, err = r.newWaiter().wait(ctx, o)
 	if err == nil && changed.Alone {
-		t.ready.pass()
 		o, err = f.steady(ctx, c, client, o)
 	}
 	if err == nil {
-		err = unreachable(ctx, c, client, &o, !ch.any)
+		err = unreachable(ctx, c, client, &o, !r.change.any)
 	}
 	return o, err
 }
@@ -187,6 +195,13 @@ func changeNamed(f *changeFlags, file *fileFlags, ch change) action {
 			apps, err := names(ctx, client, args)
 			if err != nil {
 				return err
+			}
+			if len(apps) > 1 && ch.sparesStep {
+				known, err := client.Apps(ctx, apps)
+				if err != nil {
+					return err
+				}
+				apps = slices.DeleteFunc(apps, func(name string) bool { return !known[name].Step.IsZero() && !slices.Contains(args, name) })
 			}
 			if len(apps) == 0 {
 				c.say("there are no apps")

@@ -191,13 +191,10 @@ func TestInterrupt(t *testing.T) {
 }
 
 func TestNodeGoesAwayWhileWaiting(t *testing.T) {
-	f := &fakeNode{}
-	f.progress = []api.Progress{{Nodes: []api.NodeProgress{working("a", 0, 2)}}}
-	w := &waiter{console: online(t, f).console, limit: 1e9}
-	o, err := w.lost(outcome{App: "api"}, &dialError{path: "/s", err: context.DeadlineExceeded})
+	err := givenUp("api", &dialError{path: "/s", err: context.DeadlineExceeded})
 	want := "api: the change is made, but how far it is cannot be told: the node cannot be reached at /s: context deadline exceeded"
-	if err.Error() != want || o.Outcome != outcomeFailed {
-		t.Errorf("%v %+v", err, o)
+	if err.Error() != want {
+		t.Error(err)
 	}
 }
 
@@ -291,5 +288,16 @@ func TestRefusalRemindsOfTheFiles(t *testing.T) {
 	term.run(t, "reload api")
 	if want := "meshnode: api: release 3 is refused, release 2 goes on everywhere (no database)\nWarnings:\n  " + lies.What + "\n    -> " + lies.Remedy + "\n"; !strings.HasSuffix(term.errs.String(), want) {
 		t.Errorf("it says\n%s\nand should end with\n%s", term.errs.String(), want)
+	}
+}
+
+// An app that does not run is a failure, also where its file has not changed.
+func TestUnchangedAndBroken(t *testing.T) {
+	term, f := cluster(t, func(term *terminal) []spec.App { return []spec.App{apiApp(term)} })
+	f.progress = []api.Progress{{Done: true, Nodes: []api.NodeProgress{{Node: "a", Want: 2, State: api.StateFailed, Error: "exited with code 1"}}}}
+	for _, verb := range []string{"apply", "start"} {
+		if code := term.run(t, verb+" eco.json -only api"); code != exitFailed || !strings.Contains(term.errs.String(), "api: does not run (a: exited with code 1)") {
+			t.Errorf("%s: exit code %d\n%s%s", verb, code, term.out, term.errs)
+		}
 	}
 }

@@ -117,7 +117,7 @@ func exitCode(err error) int {
 		return exitFailed
 	}
 	switch api.CodeOf(err) {
-	case api.CodeConflict, api.CodeForbidden, api.CodeInvalid, api.CodeNoQuorum, api.CodeGivenUp:
+	case api.CodeConflict, api.CodeForbidden, api.CodeInvalid, api.CodeNoQuorum, api.CodeGivenUp, api.CodeOutdated:
 		return exitRefused
 	}
 	return exitFailed

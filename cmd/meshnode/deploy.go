@@ -28,10 +28,14 @@ func deployVerb() verb {
 			"Each release has a folder of its own: what an app writes there is gone with the next one, but",
 			"for shared_paths in the file, or -shared. Without a file an option that is not mentioned keeps",
 			"its value. To take one back, leave it empty: -user '', -pinned=false; for a variable -env A-.",
-			"To go back, files included: meshnode rollback.",
+			"",
+			"The cluster deploys the apps of a file as one unit, whatever becomes of this command: steps such",
+			"as a migration run in their place in the file, and if one app fails all go back. To go back",
+			"later, files included: meshnode rollback.",
 		},
-		examples: []string{"meshnode deploy", "meshnode deploy -n shop -i max server.js", "meshnode deploy -build 'npm ci && npm run build'", "meshnode deploy -canary 1"},
-		groups:   deployGroups,
+		examples: []string{"meshnode deploy", "meshnode deploy -n shop -i max server.js", "meshnode deploy -build 'npm ci && npm run build'", "meshnode deploy -canary 1",
+			"meshnode deploy -stage staging", "meshnode deploy -dry-run"},
+		groups: deployGroups,
 		declare: func(fs *flag.FlagSet) action {
 			f := &deployFlags{startFlags: startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs), file: declareFile(fs, "")}}
 			fs.Func("build", "`command` carry this out in the folder before its files are taken", func(command string) error {
@@ -48,6 +52,11 @@ func deployVerb() verb {
 				f.shared = append(f.shared, path)
 				return spec.ValidateShared(path)
 			})
+			fs.BoolVar(&f.dryRun, "dry-run", false, "build and compare, show what would change, and send nothing")
+			fs.Func("stage", "`name` deploy a copy beside the project, like staging, with its own apps, hosts and data", func(name string) error {
+				f.file.cluster.Stage = name
+				return appfile.ValidateStage(name)
+			})
 			return withPM2(fs, f.deploy)
 		},
 	}
@@ -60,6 +69,7 @@ type deployFlags struct {
 	canary   int  // servers
 	share    int  // of the connections, in percent
 	shared   []string
+	dryRun   bool
 	unshared bool // unshared: shared is all there is to be.
 }
 
@@ -90,39 +100,55 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		if err != nil {
 			return err
 		}
-		made.Project = p.name()
 		if err := warnOfApps(ctx, c, client, p.apps, appOrigin{fromFile: p.file != "", deployed: true}); err != nil {
 			return err
 		}
-		names, want := make([]string, len(p.apps)), make(map[string]spec.App, len(p.apps))
-		for i, app := range p.apps {
+		req := api.DeployRequest{Project: p.name(), Stage: f.file.cluster.Stage, Canary: f.canary, Share: f.share}
+		for _, app := range p.apps {
 			c.warnOfStandalone(app)
 			old, known := p.have[app.Name]
+			made.Project = cmp.Or(old.Bundle.Project, req.Project)
 			now := f.wanted(old, known, inRelease(c.withPackages(app, p.root), p.root), made)
 			for i, shared := range now.Bundle.SharedPaths {
 				now.Bundle.SharedPaths[i] = path.Join(p.within, shared)
 			}
-			f.stay(c, old, &now)
-			names[i], want[app.Name] = app.Name, now
+			unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
+			c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
+				slices.Contains(now.Overrides(), spec.PinnedOverride))
 			sayUnshared(c, old, now)
+			if was, is := old.Process.Environment, now.Process.Environment; known && was != is {
+				c.say("warning: %s runs with -env %s, and this replaces it with -env %s; for a copy beside it: meshnode deploy -stage %[3]s",
+					app.Name, cmp.Or(was, appfile.NoEnv), cmp.Or(is, appfile.NoEnv))
+			}
+			if req.Apps = append(req.Apps, now); req.Stage != "" {
+				warnOfSameValues(ctx, c, client, now, req.Stage)
+			}
 		}
-		err = f.run(ctx, c, client, names, change{
-			done: running, same: "it runs on these files already; for new processes: meshnode reload",
-			independent: func(name string) bool { return isIndependent(p.have[name], want[name]) },
-			step:        func(name string) bool { return isStep(want[name]) },
-			do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-				old, known := p.have[name]
-				if known && sameDeployed(old, want[name]) {
-					return api.Change{App: name, Release: old.Release}, errUnchanged
-				}
-				return put(ctx, client, old, api.StartRequest{App: want[name], Replace: known, Canary: f.canary, Share: f.share})
-			},
-		})
+		if f.dryRun {
+			return f.showDryRun(ctx, c, client, req.Apps, p.have)
+		}
+		err = f.propose(ctx, c, client, req, change{done: running, same: "it runs on these files already; for new processes: meshnode reload",
+			before: p.have, do: putEach(req.Apps, p.have, api.StartRequest{Canary: f.canary, Share: f.share})})
 		if err != nil && p.uninstalled() {
 			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'", p.root)
 		}
 		return err
 	})
+}
+
+// showDryRun prints what a deploy would change. The same files are no change, whoever has deployed them.
+func (f *deployFlags) showDryRun(ctx context.Context, c *console, client *api.Client, apps []spec.App, have api.Apps) error {
+	for i, app := range apps {
+		old, known := have[app.Name]
+		if apps[i].Bundle.By = old.Bundle.By; known && old.Bundle.Name == app.Bundle.Name {
+			apps[i].Bundle.Revision = old.Bundle.Revision
+		}
+		if app.LooksLikeStep() && (!old.SameProcess(app) || old.Step.State == spec.Failed) {
+			c.say("%s would run", app.Name)
+		}
+	}
+	_, err := f.printPlan(ctx, c, client, apps, have)
+	return err
 }
 
 // wanted is an app as it is to run on the files that were packed.
@@ -144,19 +170,18 @@ func (f *deployFlags) wanted(old spec.App, known bool, app spec.App, made spec.B
 	return app
 }
 
-// stay keeps the only worker of an app where its shared files are, unless it is said that it may go on without them.
-func (f *deployFlags) stay(c *console, old spec.App, app *spec.App) {
-	if app.Placement.Total != 1 || app.Placement.Pinned || len(app.Bundle.SharedPaths) == 0 {
-		return
+// pinToSharedFiles keeps the only worker of an app where its shared files are, unless the operator has decided about that.
+func (c *console) pinToSharedFiles(app *spec.App, decided bool) {
+	paths := strings.Join(app.Bundle.SharedPaths, ", ")
+	switch {
+	case app.Placement.Total != 1 || app.Placement.Pinned || paths == "":
+	case decided:
+		c.say("warning: %s may move to a server that has none of its shared files (%s); pinned keeps it where they are", app.Name, paths)
+	default:
+		app.Placement.Pinned = true
+		c.say("%s is pinned: it stays on the server where its shared files are (%s), also while that one is away; "+
+			"pinned: false, or -pinned=false, lets it go on without them", app.Name, paths)
 	}
-	before := !old.Bundle.IsZero() && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0 && len(f.file.keys) == 0
-	if before || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") {
-		c.say("warning: %s may move to a server that has none of its shared files (%s); pinned keeps it where they are", app.Name, strings.Join(app.Bundle.SharedPaths, ", "))
-		return
-	}
-	app.Placement.Pinned = true
-	c.say("%s is pinned: it stays on the server where its shared files are (%s), also while that one is away; pinned: false, or -pinned=false, lets it go on without them",
-		app.Name, strings.Join(app.Bundle.SharedPaths, ", "))
 }
 
 // sayUnshared says which data the next release does not see, though the one before did.
@@ -168,15 +193,6 @@ func sayUnshared(c *console, old, app spec.App) {
 	}
 }
 
-// sameDeployed reports whether a deploy would change nothing: who did it, and from which revision, is no change.
-func sameDeployed(old, app spec.App) bool {
-	if old.Stopped != app.Stopped || !old.SameProcess(app) {
-		return false
-	}
-	app.Bundle = old.Bundle
-	return len(differences(old, app)) == 0
-}
-
 // inRelease is an app with the paths that it has in the folder of a release. What it prints stays from one release to the next.
 func inRelease(app spec.App, root string) spec.App {
 	for _, log := range []*string{&app.Logs.Out, &app.Logs.Err, &app.Logs.Both} {
@@ -186,12 +202,26 @@ func inRelease(app spec.App, root string) spec.App {
 }
 
 // rememberOwn is remember with the flags that only deploy has: without them data would be out of sight, or an old build be deployed.
-func (f *deployFlags) rememberOwn(p *project) error {
-	if err := remember(p.apps, p.have, f.app); err != nil {
+func (f *deployFlags) rememberOwn(ctx context.Context, c *console, client *api.Client, p *project) (err error) {
+	for _, app := range p.apps {
+		old := p.have[app.Name]
+		// The first release that could deploy noted neither its flags nor the project's origin.
+		if typed := appfile.UnrecordedFlags(old, app, p.within); len(typed) > 0 {
+			if d, err := client.Describe(ctx, app.Name); err != nil || d.From == "" {
+				c.say("%s keeps -%s, which the file does not say; an empty value resets a flag", app.Name, strings.Join(typed, " -"))
+				old.Process.Typed = typed
+				p.have[app.Name] = old
+			}
+		}
+	}
+	if err := remember(c, p.apps, p.have, f.app); err != nil {
 		return err
 	}
 	for i := range p.apps {
 		app := &p.apps[i]
+		if *app, err = f.app.Override(*app, c.environ, true); err != nil {
+			return &usageError{err: err}
+		}
 		var typed []string
 		for _, word := range app.Process.Typed {
 			name, value, _ := strings.Cut(word, "=")

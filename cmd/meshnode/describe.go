@@ -97,7 +97,7 @@ func descriptionText(d api.Description) string {
 		}
 		b.WriteString("\n" + t.String())
 	}
-	b.WriteString(clientsTable(d))
+	b.WriteString(foldersTable(d) + clientsTable(d))
 	if len(d.Exits) > 0 {
 		t := newTable("ENDED AT", "NODE", ">WORKER", ">RELEASE", "HOW", "WHY")
 		for _, e := range d.Exits {
@@ -106,6 +106,25 @@ func descriptionText(d api.Description) string {
 		b.WriteString("\n" + t.String())
 	}
 	return b.String() + warningsText(d.Warnings, 0)
+}
+
+// foldersTable shows where the files of a deployed app are on each server.
+func foldersTable(d api.Description) string {
+	t, found := newTable("NODE", "WHAT", "FOLDER"), false
+	for _, n := range d.Nodes {
+		if n.Files == nil || n.Files.Folder == "" {
+			continue
+		}
+		t.row(n.Node, "release", spec.MovePaths(d.App.Dir, spec.InRelease, n.Files.Folder))
+		for _, path := range d.App.Bundle.SharedPaths {
+			t.row(n.Node, "shared", n.Files.Shared+"/"+path)
+		}
+		found = true
+	}
+	if !found {
+		return ""
+	}
+	return "\n" + t.String()
 }
 
 // clientsTable shows what came in where, for an app that does not let everybody in.
@@ -134,6 +153,12 @@ func specTable(a spec.App, s api.AppStatus) string {
 		release = fmt.Sprintf("%d, in the place of %d: %s", a.Release, s.Rollout.Stable, rolloutText(*s.Rollout))
 	}
 	row("release", release)
+	for _, r := range [][2]string{{"project", s.Project}, {"site", strings.Join(s.URLs, " ")}, {"step", s.Step},
+		{"set by flags", strings.Join(a.Overrides(), ", ")}} {
+		if r[1] != "" {
+			row(r[0], r[1])
+		}
+	}
 	row(programRow(a))
 	if b := a.Bundle; b.IsZero() {
 		row("folder", a.Dir)
@@ -169,16 +194,22 @@ func specTable(a spec.App, s api.AppStatus) string {
 	if a.Namespace != "" {
 		row("namespace", a.Namespace)
 	}
-	for _, d := range differences(spec.App{}.WithDefaults(), a) { // what was set of the rest
-		group, _, _ := strings.Cut(d.Key, ".")
-		if !isVariable(d.Key) && slices.Contains([]string{"process", "restart", "health", "logs", "balance", "clients", "placement"}, group) ||
-			d.Key == "service.serves" || d.Key == "timeouts.watch_seconds" {
-			row(d.Key, d.To)
-		}
+	for _, d := range otherOptions(a) {
+		row(d.Key, d.To)
 	}
 	row("restarts", fmt.Sprint(s.Restarts))
 	row("connections", fmt.Sprint(s.Connections))
 	return t.String()
+}
+
+// otherOptions are the options that were set, and that have no row of their own.
+func otherOptions(a spec.App) []difference {
+	groups := []string{"process", "restart", "health", "logs", "balance", "clients", "placement", "web", "wave"}
+	return slices.DeleteFunc(differences(spec.App{}.WithDefaults(), a), func(d difference) bool {
+		group, _, _ := strings.Cut(d.Key, ".")
+		shown := slices.Contains(groups, group) || d.Key == "service.serves" || d.Key == "timeouts.watch_seconds"
+		return !shown || isVariable(d.Key) || d.Key == "web.client_ca" // that is a whole certificate
+	})
 }
 
 // programRow names what serves the app's clients.

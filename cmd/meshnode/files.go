@@ -87,6 +87,12 @@ func (f *fileFlags) loadFor(ctx context.Context, c *console, client *api.Client,
 	if err != nil {
 		return nil, err
 	}
+	if stage := f.cluster.Stage; stage != "" { // the file's names stand for the apps of the stage
+		status.Apps = slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return !strings.HasSuffix(a.App, "-"+stage) })
+		for i, a := range status.Apps {
+			status.Apps[i].App = strings.TrimSuffix(a.App, "-"+stage)
+		}
+	}
 	f.cluster.Elsewhere = f.deploys || elsewhereThan(ctx, client)
 	f.cluster.Clients = make(map[string][]string, len(status.Apps))
 	for _, a := range status.Apps {
@@ -107,7 +113,9 @@ func (f *fileFlags) loadFor(ctx context.Context, c *console, client *api.Client,
 	}
 	with := make(map[string][]string)
 	for _, a := range apps {
-		with[a.Process.Environment] = append(with[a.Process.Environment], a.Name)
+		if _, runs := f.cluster.Running[a.Name]; runs || f.cluster.Stage == "" {
+			with[a.Process.Environment] = append(with[a.Process.Environment], appfile.StagedName(a.Name, f.cluster.Stage))
+		}
 	}
 	delete(with, "")
 	for _, env := range slices.Sorted(maps.Keys(with)) {
@@ -186,13 +194,18 @@ func (f *fileFlags) named(ctx context.Context, c *console, args []string) ([]str
 }
 
 // remember has the apps of a file go on with the flags that stood beside it before, where it and the flags of now say nothing of them.
-func remember(apps []spec.App, have map[string]spec.App, now *appfile.Flags) error {
+func remember(c *console, apps []spec.App, have map[string]spec.App, now *appfile.Flags) error {
 	for i := range apps {
 		typed := now.Typed(have[apps[i].Name].Process.Typed)
 		if err := appfile.LayTyped(&apps[i], typed); err != nil {
 			return err
 		}
 		apps[i].Process.Typed = typed
+		var hidden []string
+		if apps[i], hidden = appfile.KeepOverrides(apps[i], have[apps[i].Name]); len(hidden) > 0 {
+			c.say("%s keeps what flags have set for %s, and not what the file says; see: meshnode help change", apps[i].Name,
+				strings.Join(hidden, ", "))
+		}
 	}
 	return nil
 }

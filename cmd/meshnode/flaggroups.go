@@ -26,7 +26,7 @@ func runGroups() []flagGroup {
 
 // deployGroups are those of deploy.
 func deployGroups() []flagGroup {
-	return appGroups("build canary shared", "This command")
+	return appGroups("build canary shared stage dry-run", "This command")
 }
 
 // appGroups are the flags of an app by subject. One of the command's own is among the most used, and its title stands over the rest of them.
@@ -40,7 +40,7 @@ func appGroups(used, rest string) []flagGroup {
 		{"How connections are spread", "mode policy concurrency max-connections soft-limit queue queue-timeout slow-start"},
 		{"A site of its own", "host path protocol tls sticky root max-body"},
 		{"Who is let in", "limit-connections limit-per-client proxy-protocol trusted-proxy send-proxy"},
-		{"How workers are replaced and stopped", "order wait-ready listen-timeout watch-time drain-timeout kill-timeout stop-signal shutdown-with-message no-treekill"},
+		{"How workers are replaced and stopped", "order wave wait-ready listen-timeout watch-time drain-timeout kill-timeout stop-signal shutdown-with-message no-treekill"},
 		{"When workers are started again", "health no-autorestart stop-exit-codes max-restarts min-uptime restart-delay exp-backoff-restart-delay ignore-watch watch-delay"},
 		{"What workers print", "output error log time log-date-format log-type merge-logs disable-logs"},
 		{rest, ""},

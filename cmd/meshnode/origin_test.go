@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
@@ -34,4 +36,23 @@ func TestDeployFindsItsAppAmongMany(t *testing.T) {
 	if name, err := fromHere(t.Context(), c, client, "guess", ""); name != "app900" || described.Load() != 2 {
 		t.Errorf("found %q after %d questions about 2 bundles: %v", name, described.Load(), err)
 	}
+}
+
+// clientOfRoutes returns the client of a node that answers only the given routes.
+func clientOfRoutes(t *testing.T, routes ...api.Route) *api.Client {
+	t.Helper()
+	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", filepath.Join(t.TempDir(), "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := api.NewServer(api.Options{Routes: routes, Access: api.Access{Caller: api.SocketCaller}})
+	go func() { _ = server.Serve(l) }()
+	client := api.NewClient(func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", l.Addr().String())
+	})
+	t.Cleanup(func() {
+		client.Close()
+		_ = server.Close()
+	})
+	return client
 }

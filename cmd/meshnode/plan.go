@@ -66,7 +66,7 @@ type difference struct {
 func (t *target) plan(ctx context.Context, c *console, client *api.Client, apps []spec.App) error {
 	have, err := existing(ctx, client, apps)
 	if err == nil {
-		err = errors.Join(refuseDeployed(apps, have), remember(apps, have, nil))
+		err = errors.Join(refuseDeployed(apps, have), remember(c, apps, have, nil))
 	}
 	if err == nil {
 		err = warnOfApps(ctx, c, client, apps, appOrigin{fromFile: true})
@@ -74,31 +74,37 @@ func (t *target) plan(ctx context.Context, c *console, client *api.Client, apps 
 	if err != nil {
 		return err
 	}
-	var status api.Status
-	if slices.ContainsFunc(apps, func(a spec.App) bool { return !a.Placement.IsZero() }) {
-		if status, err = client.Status(ctx); err != nil {
-			return err
-		}
-	}
-	var plan []planned
-	changes := false
-	for _, app := range apps {
+	for i, app := range apps {
 		old, known := have[app.Name]
-		now := settle(app, old, known, false)
-		p := compare(old, now, known)
-		p.RunsOn = runsOn(status, old, now)
-		changes = changes || p.Action != actionNone
-		plan = append(plan, p)
+		apps[i] = settle(app, old, known, false)
 	}
-	if t.json {
-		err = c.printJSON(plan)
-	} else {
-		err = c.printText(planText(plan))
-	}
+	changes, err := t.printPlan(ctx, c, client, apps, have)
 	if err == nil && changes {
 		return quiet{code: exitRefused}
 	}
 	return err
+}
+
+// printPlan shows what would become of the cluster's apps, and reports whether anything would change.
+func (t *target) printPlan(ctx context.Context, c *console, client *api.Client, apps []spec.App, have api.Apps) (changes bool, err error) {
+	var status api.Status
+	if slices.ContainsFunc(apps, func(a spec.App) bool { return !a.Placement.IsZero() }) {
+		if status, err = client.Status(ctx); err != nil {
+			return false, err
+		}
+	}
+	var plan []planned
+	for _, app := range apps {
+		old, known := have[app.Name]
+		p := compare(old, app, known)
+		p.RunsOn = runsOn(status, old, app)
+		changes = changes || p.Action != actionNone
+		plan = append(plan, p)
+	}
+	if t.json {
+		return changes, c.printJSON(plan)
+	}
+	return changes, c.printText(planText(plan))
 }
 
 // compare is what becomes of an app that is to be as given.

@@ -32,14 +32,13 @@ type project struct {
 	secrets []string
 }
 
-// name is what the project is called on the servers: as before, or after its first app.
+// name is what a new project is called: after its first app that is neither a step nor a job.
 func (p project) name() string {
-	for _, app := range p.apps {
-		if was := p.have[app.Name].Bundle.Project; was != "" {
-			return was
-		}
+	i := slices.IndexFunc(p.apps, func(app spec.App) bool { return usesFiles(app) && !app.LooksLikeStep() && !app.Job() })
+	if i < 0 {
+		i = max(slices.IndexFunc(p.apps, usesFiles), 0)
 	}
-	return p.apps[max(slices.IndexFunc(p.apps, usesFiles), 0)].Name
+	return p.apps[i].Name
 }
 
 // usesFiles reports whether an app needs the project's files. An app with connect needs them only if it has a cwd.
@@ -68,6 +67,7 @@ func (f *deployFlags) find(ctx context.Context, c *console, client *api.Client, 
 	switch {
 	case word != "" && isFile(word):
 		p.file = word
+		f.app.AllowOverrides()
 		err = f.ofFile(ctx, &at, client, &p, in)
 	case f.file.only != "":
 		return p, usagef("-only needs an app file, like ecosystem.config.js")
@@ -110,10 +110,13 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 	if len(in.args) == 0 || p.file == in.args[0] {
 		p.root = common(folders)
 	}
-	if p.have, err = existing(ctx, client, p.apps); err != nil {
+	if err = f.stageApps(ctx, c, client, p.apps); err == nil {
+		p.have, err = existing(ctx, client, p.apps)
+	}
+	if err != nil {
 		return err
 	}
-	return errors.Join(refuseOthers(ctx, client, f.file.guessed(), p.have, p.root), f.rememberOwn(p))
+	return errors.Join(refuseOthers(ctx, client, f.file.guessed(), p.have, p.root), f.rememberOwn(ctx, c, client, p))
 }
 
 // readRegular reads a file, and no device or pipe that an app file has read from.
@@ -205,20 +208,11 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 			return err
 		}
 	}
-	if p.have, err = existing(ctx, client, []spec.App{{Name: name}}); err != nil {
+	old, from, err := f.former(ctx, c, client, p, name)
+	if err != nil {
 		return err
 	}
-	old, known := p.have[name]
-	var from api.Description
-	if known {
-		if from, err = client.Describe(ctx, name); err != nil {
-			return err
-		}
-		if f.app.Name() == "" && !from.IsFrom(originOf(c.dir)) && !(old.Bundle.IsZero() && related(old.Dir, c.dir)) {
-			return otherThere(name, cmp.Or(from.From, old.Dir), originOf(c.dir))
-		}
-		old = p.broughtHere(old)
-	}
+	name, known := appfile.StagedName(name, f.file.cluster.Stage), old.Name != ""
 	if err := f.carryOut(ctx, c, p, f.buildOr(old.Bundle.Build)); err != nil {
 		return err
 	}
@@ -241,6 +235,34 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 	app.Name, app.Process.Typed = name, nil // these flags apply beside a file
 	p.apps = []spec.App{app}
 	return keepSecrets(ctx, client, app)
+}
+
+// former is the app whose options a deploy without a file keeps, with its paths on this machine. It has no name if there is none.
+func (f *deployFlags) former(ctx context.Context, c *console, client *api.Client, p *project, name string) (
+	old spec.App, from api.Description, err error,
+) {
+	stage := f.file.cluster.Stage
+	staged := appfile.StagedName(name, stage)
+	if p.have, err = existing(ctx, client, []spec.App{{Name: name}, {Name: staged}}); err != nil {
+		return old, from, err
+	}
+	old, known := p.have[staged]
+	if !known {
+		old = p.have[name]
+	}
+	if old.Name == "" {
+		return old, from, nil
+	}
+	if from, err = client.Describe(ctx, old.Name); err != nil {
+		return old, from, err
+	}
+	if f.app.Name() == "" && !from.IsFrom(originOf(c.dir)) && !(old.Bundle.IsZero() && related(old.Dir, c.dir)) {
+		return old, from, otherThere(old.Name, cmp.Or(from.From, old.Dir), originOf(c.dir))
+	}
+	if !known {
+		old, err = stagedCopy(c, old, stage)
+	}
+	return p.broughtHere(old), from, err
 }
 
 // started is the default script: what package.json starts, or what ran before, if that was something else. An empty script stands for that.

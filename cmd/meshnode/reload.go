@@ -9,9 +9,9 @@ import (
 
 func reloadVerb() verb {
 	return verb{
-		name: "reload", aliases: []string{"startOrReload", "startOrGracefulReload", "gracefulReload"}, args: "<app|namespace|/regex/|file>...|all", brief: "replace an app's workers one by one, without losing a connection",
+		name: "reload", aliases: []string{"startOrReload", "startOrGracefulReload", "gracefulReload"}, args: "<app|namespace|/regex/|file>...|all", brief: "replace an app's workers in waves, without losing a connection",
 		more: []string{
-			"One server after the other, and on each one worker after the other. A worker is taken out of",
+			"One worker proves the release, then more change at a time (see -wave). A worker is taken out of",
 			"the routing before it is told to stop. If a new one does not get ready, on whichever server,",
 			"the release is refused: all servers keep the old one or go back to it; the exit code is 2.",
 			"Of an app file, its apps become what the file says, and those that have not changed are",
@@ -24,7 +24,7 @@ func reloadVerb() verb {
 				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return client.Reload(ctx, name, "")
 				},
-				done: running,
+				done: running, sparesStep: true,
 			})
 		},
 	}

@@ -24,7 +24,7 @@ func restartVerb() verb {
 				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return client.Reload(ctx, name, spec.OrderStopFirst)
 				},
-				done: running,
+				done: running, sparesStep: true,
 			})
 		},
 	}

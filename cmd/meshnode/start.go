@@ -122,10 +122,11 @@ func (f *startFlags) load(ctx context.Context, c *console, client *api.Client, i
 		return nil, usagef("-replace does not fit an app file; write it into %s", in.args[0])
 	}
 	for _, o := range f.app.Given() {
-		switch o.Beside {
-		case appfile.Refused:
+		switch {
+		case f.app.Overrides(o.Flags):
+		case o.Beside == appfile.Refused:
 			return nil, usagef("-%s does not fit an app file; write it into %s", o.Flags, in.args[0])
-		case appfile.LeftOut:
+		case o.Beside == appfile.LeftOut:
 			c.say("warning: -%s is left out, as by PM2: write it into %s", o.Flags, in.args[0])
 		}
 	}

@@ -95,6 +95,9 @@ func statusText(s api.Status, width int) string {
 			}
 		}
 	}
+	for _, d := range s.Deployments {
+		b.WriteString(strings.Join(wrap(deploymentText(d), width-2), "\n  ") + "\n")
+	}
 	if width == 0 {
 		b.WriteString(warnings)
 	}
@@ -200,18 +203,29 @@ func appsTable(apps []api.AppStatus, width int) string {
 	if width > 0 {
 		apps = urgentFirst(apps, func(a api.AppStatus) bool { return !a.Stopped && a.Ready+a.Ended < a.Workers })
 	}
-	t := newTable("APP", ">RELEASE", "LISTEN", "READY", ">RESTARTS", ">CONNS")
+	head := []string{"APP", ">RELEASE", "LISTEN", "READY", ">RESTARTS", ">CONNS"}
+	if slices.ContainsFunc(apps, func(a api.AppStatus) bool { return a.Project != "" || len(a.URLs) > 0 }) {
+		head = append(head, "PROJECT", "SITE")
+	}
+	t := newTable(head...)
 	for _, a := range apps {
 		ready := fmt.Sprintf("%d/%d", a.Ready, a.Workers)
 		switch {
 		case a.Stopped:
 			ready = "stopped"
+		case a.Step == string(spec.Failed):
+			ready = "failed"
 		case a.Ended > 0 && a.Ready == 0 && a.Ended >= a.Workers:
 			ready = "has run"
 		}
-		t.row(a.App, fmt.Sprint(a.Release), listOrDash(a.Listen), ready, fmt.Sprint(a.Restarts), fmt.Sprint(a.Connections))
+		site := listOrDash(a.URLs[:min(len(a.URLs), 1)])
+		if len(a.URLs) > 1 {
+			site += fmt.Sprintf(" +%d", len(a.URLs)-1)
+		}
+		t.row([]string{a.App, fmt.Sprint(a.Release), listOrDash(a.Listen), ready, fmt.Sprint(a.Restarts), fmt.Sprint(a.Connections),
+			orDash(a.Project), site}[:len(head)]...)
 	}
-	return t.fit(width, "CONNS", "RESTARTS").String()
+	return t.fit(width, "CONNS", "RESTARTS", "PROJECT").String()
 }
 
 // urgentFirst returns a list with those before the others that are meant, each group in its order.

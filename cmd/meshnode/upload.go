@@ -33,7 +33,7 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	if err != nil {
 		return made, err
 	}
-	up := uploader{client: client, codec: codec}
+	up := uploader{client: client, codec: codec, dryRun: f.dryRun}
 	progress := quarters{c: c, what: filepath.Base(p.root)}
 	result, err := bundle.Pack(ctx, bundle.Source{Dir: p.root, From: originOf(filepath.Join(p.root, p.within)), Start: p.follows, Node: tool.Word(ctx, p.root, c.environ, "node", "--version"),
 		Secrets: p.secrets, Keep: up.keep, Missing: up.missing, Cache: c.chunkCache(p.root), Progress: progress.show})
@@ -43,7 +43,8 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	for _, note := range result.Notes {
 		c.say("warning: %s", note)
 	}
-	c.say("%s: %s, %s; %s had to travel", filepath.Base(p.root), plural(result.Files, "file"), humanBytes(uint64(result.Bytes)), humanBytes(up.sent.Load()))
+	c.say("%s: %s, %s; %s %s to travel", filepath.Base(p.root), plural(result.Files, "file"), humanBytes(uint64(result.Bytes)),
+		humanBytes(up.sent.Load()), map[bool]string{false: "had", true: "would have"}[f.dryRun])
 	made.Name, made.Files, made.Bytes = result.Name.String(), result.Files, result.Bytes
 	made.Revision = tool.Word(ctx, p.root, c.environ, "git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")
 	return made, nil
@@ -72,6 +73,7 @@ func (c *console) chunkCache(root string) string {
 type uploader struct {
 	client *api.Client
 	codec  *bundle.Codec
+	dryRun bool          // it only counts
 	sent   atomic.Uint64 // bytes
 }
 
@@ -113,7 +115,10 @@ func (u *uploader) keep(ctx context.Context, chunks []bundle.Chunk) error {
 		if len(body) == 0 {
 			return nil
 		}
-		_, err := api.Ask(ctx, u.client, api.OpKeepChunks, api.Blob(body))
+		var err error
+		if !u.dryRun {
+			_, err = api.Ask(ctx, u.client, api.OpKeepChunks, api.Blob(body))
+		}
 		u.sent.Add(uint64(len(body)))
 		body = nil
 		return err

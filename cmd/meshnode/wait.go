@@ -16,56 +16,91 @@ const patience = 10 * time.Second
 // waiter follows a change to its end and shows how it comes along.
 type waiter struct {
 	*console
-	client *api.Client
-	limit  time.Duration
-	any    bool              // see change
-	shown  map[string]string // by node: the last line shown; and by node and line, so that workers that crash again and again say so once
+	client   *api.Client
+	limit    time.Duration
+	deadline time.Time
+	quiet    bool              // the progress has been shown already
+	any      bool              // see change
+	shown    map[string]string // by node: the last line shown; and by node and line, so that workers that crash again and again say so once
+}
+
+func (r *report) newWaiter() *waiter {
+	return &waiter{console: r.console, client: r.client, limit: r.wait, any: r.change.any}
+}
+
+// until asks until it is told that the change is over. Its error says why the command has given up.
+func (w *waiter) until(ctx context.Context, ask func(context.Context) (over bool, err error)) error {
+	w.shown = map[string]string{}
+	w.renew()
+	tick := time.NewTicker(w.poll)
+	defer tick.Stop()
+	for answered := time.Now(); ; {
+		asked, cancel := context.WithTimeout(ctx, min(patience, max(time.Until(w.deadline), w.poll)))
+		over, err := ask(asked)
+		cancel()
+		switch {
+		case err == nil && over:
+			return nil
+		case ctx.Err() != nil:
+			return &leftError{"not waiting any longer"}
+		case time.Now().After(w.deadline):
+			return &leftError{"not done after " + w.limit.String()}
+		case err == nil:
+			answered = time.Now()
+		case isFinal(err) || time.Since(answered) > patience:
+			return plainError(err)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// renew lets the time limit begin again: it holds for each app.
+func (w *waiter) renew() { w.deadline = time.Now().Add(w.limit) }
+
+// leftError is the end of a wait that was given up, by the operator or by the time limit.
+type leftError struct{ why string }
+
+func (e *leftError) Error() string { return e.why }
+
+// givenUp is the error of an app whose change the command does not follow any more.
+func givenUp(app string, err error) error {
+	if errors.As(err, new(*leftError)) {
+		return fmt.Errorf("%s: %w, the change goes on; look with: meshnode describe %s", app, err, api.Word(app))
+	}
+	return fmt.Errorf("%s: the change is made, but how far it is cannot be told: %w", app, err)
 }
 
 // wait returns the outcome of the change that o names. The error says in words why it is not done.
 func (w *waiter) wait(ctx context.Context, o outcome) (outcome, error) {
-	w.shown = map[string]string{}
-	bounded, cancel := context.WithTimeout(ctx, w.limit)
-	defer cancel()
-	tick := time.NewTicker(w.poll)
-	defer tick.Stop()
-	answered := time.Now()
-	for {
-		p, err := w.ask(bounded, o)
-		switch {
-		case err == nil:
-			answered = time.Now()
-			w.show(p)
-			w.showFiles(p)
-			o.Nodes, o.Refused = append([]api.NodeProgress{}, p.Nodes...), p.Refused
-			if p.Held {
-				o.Outcome = outcomeHeld
-				return o, nil
-			}
-			if p.Done {
-				w.showTail(o.Refused)
-				return judge(o)
-			}
-		case bounded.Err() != nil: // told below
-		case isFinal(err) || time.Since(answered) > patience:
-			return w.lost(o, plainError(err))
-		}
-		select {
-		case <-tick.C:
-		case <-bounded.Done():
-			return w.left(ctx, o)
-		}
-	}
-}
-
-func (w *waiter) ask(ctx context.Context, o outcome) (api.Progress, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	release := o.Release
+	release, held := o.Release, false
 	if w.any {
 		release = 0
 	}
-	return w.client.Progress(ctx, o.App, release)
+	err := w.until(ctx, func(ctx context.Context) (bool, error) {
+		p, err := w.client.Progress(ctx, o.App, release)
+		if err != nil {
+			return false, err
+		}
+		if !w.quiet {
+			w.show(p)
+			w.showFiles(p)
+		}
+		o.Nodes, o.Refused, held = p.Nodes, p.Refused, p.Held
+		return p.Held || p.Done, nil
+	})
+	switch {
+	case err != nil:
+		o.Outcome = outcomeFailed
+		return o, givenUp(o.App, err)
+	case held:
+		o.Outcome = outcomeHeld
+		return o, nil
+	}
+	w.showTail(o.Refused)
+	return judge(o)
 }
 
 // isFinal reports whether asking again is of no use.
@@ -97,21 +132,6 @@ func overRestart[T any](ctx context.Context, c *console, limit time.Duration, go
 			return out, fmt.Errorf("not done after %s; look at the node's own output", limit)
 		}
 	}
-}
-
-// left is the end of a wait that was given up, by the operator or by the time limit.
-func (w *waiter) left(ctx context.Context, o outcome) (outcome, error) {
-	o.Outcome = outcomeFailed
-	if ctx.Err() != nil {
-		return o, fmt.Errorf("%s: not waiting any longer, the change goes on; look with: meshnode describe %s", o.App, api.Word(o.App))
-	}
-	return o, fmt.Errorf("%s: not done after %s, the change goes on; look with: meshnode describe %s", o.App, w.limit, api.Word(o.App))
-}
-
-// lost is the end of a wait because the node does not answer any more.
-func (w *waiter) lost(o outcome, err error) (outcome, error) {
-	o.Outcome = outcomeFailed
-	return o, fmt.Errorf("%s: the change is made, but how far it is cannot be told: %w", o.App, err)
 }
 
 // show prints a line for every node whose state has changed.

@@ -48,6 +48,9 @@ func heldText(o outcome) string {
 			on = append(on, n.Node)
 		}
 	}
+	if len(o.Nodes) == 0 {
+		return fmt.Sprintf("%s: release %d waits for the promotion", o.App, o.Release)
+	}
 	app := api.Word(o.App)
 	return fmt.Sprintf("%s: release %d runs on %s, and the release before on the other servers; for all of them: meshnode promote %s; to take it back: meshnode rollback %s",
 		o.App, o.Release, strings.Join(on, ", "), app, app)

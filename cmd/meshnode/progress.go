@@ -1,0 +1,102 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/screen"
+	"meshnode/store/spec"
+)
+
+// progressView shows a deployment: on a terminal as a table that is drawn again and again, elsewhere as a line for each app that begins.
+type progressView struct {
+	*waiter
+	redraws bool
+	drawn   int // lines on the screen
+}
+
+func (v *progressView) show(d api.Deployment) {
+	v.erase()
+	var t table
+	for _, item := range urgentFirstIf(len(d.Apps) > v.height-2, d.Apps) {
+		if item.Live != nil {
+			v.showFiles(*item.Live)
+		}
+		if key := item.App + "\n" + item.State; v.shown[key] == "" {
+			v.shown[key] = item.State
+			v.renew()
+			if !v.redraws && item.State == string(spec.Running) {
+				v.say("%s: %s", item.App, beginText(item))
+			}
+		}
+		t.row("  "+item.App, progressText(item))
+	}
+	if !v.redraws {
+		return
+	}
+	var b strings.Builder
+	for line := range strings.Lines(screen.Text(t.String())) {
+		if v.drawn < max(v.height-2, 1) {
+			b.WriteString(shorten(strings.TrimSuffix(line, "\n"), v.width-1) + "\n")
+			v.drawn++
+		}
+	}
+	_ = v.write(b.String()) // the result is printed there too, and tells if that fails
+}
+
+// erase moves the cursor up to the first line of the table, and clears the screen from there.
+func (v *progressView) erase() {
+	if v.drawn > 0 {
+		_ = v.write(fmt.Sprintf("\r\x1b[%dA\x1b[J", v.drawn))
+		v.drawn = 0
+	}
+}
+
+func urgentFirstIf(crowded bool, items []api.DeploymentItem) []api.DeploymentItem {
+	return urgentFirst(items, func(item api.DeploymentItem) bool { return crowded && item.State == string(spec.Running) })
+}
+
+func beginText(item api.DeploymentItem) string {
+	if item.Step {
+		return "the apps behind it in the file wait until it has ended; if it is no step but stays, leave autorestart: false out"
+	}
+	return fmt.Sprintf("rolling out release %d", item.Release)
+}
+
+func progressText(item api.DeploymentItem) string {
+	const barWidth = 20
+	if item.Live == nil {
+		return item.State
+	}
+	ready, want := 0, 0
+	var at []string
+	for _, n := range item.Live.Nodes {
+		if want += n.Want; n.State != api.StateWaiting {
+			ready += n.Ready + n.Ended
+		}
+		if n.Want > 0 && (n.State == api.StateWorking || item.Step && n.Ready > 0) {
+			at = append(at, n.Node)
+		}
+	}
+	where := strings.TrimSuffix(" on "+strings.Join(at, ", "), " on ")
+	if item.Step {
+		return "running" + where + "; later apps wait for its end"
+	}
+	full := barWidth * min(ready, want) / max(want, 1)
+	return fmt.Sprintf("[%-*s] %d of %s%s", barWidth, strings.Repeat("#", full), ready, plural(want, "worker"), where)
+}
+
+// deploymentText says in one line what an open deployment waits for.
+func deploymentText(d api.Deployment) string {
+	var parts []string
+	for _, item := range d.Apps {
+		if !spec.Outcome(item.State).Final() {
+			parts = append(parts, item.App+" is "+item.State)
+		}
+	}
+	if d.State == api.DeploymentHeld {
+		parts = []string{"it waits for: meshnode promote " + api.Word(d.Project)}
+	}
+	return strings.TrimSuffix("deployment of "+d.Project, " of ") + ": " + strings.Join(parts, ", ")
+}
