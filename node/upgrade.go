@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"meshnode/node/dataplane"
 )
 
 // lingerLimit is how long a node that was replaced by another binary carries the connections that cross it to their end.
@@ -33,7 +35,7 @@ func (n *Node) handOver(ctx context.Context) error {
 		}
 	}
 	n.life.closers = nil
-	n.plane.Vacated()
+	dataplane.Vacated(n.plane)
 	n.dir.Close()
 	if err := n.o.Keeper.Yielded(); err != nil {
 		return fmt.Errorf("hand over to the new binary: %w", err)

@@ -15,8 +15,9 @@ func changeVerb() verb {
 	return verb{
 		name: "change", args: "<project|app>", brief: "change variables, secrets, hosts or placement, with the files that run now",
 		more: []string{
-			"It needs neither the source nor the other secrets, and runs no step. What it sets outlasts later",
-			"deploys of the app file. -env NAME-, or a flag with an empty value, gives that back to the file.",
+			"It needs neither the source nor the other secrets, and runs no step. What it sets outlasts",
+			"later deploys of the app file. -env NAME-, or a flag with an empty value, removes a setting,",
+			"and the next deploy takes the file's.",
 		},
 		examples: []string{"meshnode change shop -env LOG_LEVEL=debug", "meshnode change shop -secret-env STRIPE_KEY",
 			"meshnode change shop -only uploads -on-node web-4"},

@@ -29,9 +29,9 @@ func deployVerb() verb {
 			"for shared_paths in the file, or -shared. Without a file an option that is not mentioned keeps",
 			"its value. To take one back, leave it empty: -user '', -pinned=false; for a variable -env A-.",
 			"",
-			"The cluster deploys the apps of a file as one unit, whatever becomes of this command: steps such",
-			"as a migration run in their place in the file, and if one app fails all go back. To go back",
-			"later, files included: meshnode rollback.",
+			"The cluster deploys the apps of a file as one unit, whatever becomes of this command. A step",
+			"such as a migration runs in its place in the file, and if one app fails all go back. To go",
+			"back later, files included: meshnode rollback.",
 		},
 		examples: []string{"meshnode deploy", "meshnode deploy -n shop -i max server.js", "meshnode deploy -build 'npm ci && npm run build'", "meshnode deploy -canary 1",
 			"meshnode deploy -stage staging", "meshnode deploy -dry-run"},
@@ -65,9 +65,8 @@ func deployVerb() verb {
 type deployFlags struct {
 	startFlags
 	build    string
-	builds   bool // builds: build was given.
-	canary   int  // servers
-	share    int  // of the connections, in percent
+	builds   bool                         // builds: build was given.
+	canary   struct{ servers, share int } // share is of the connections, in percent
 	shared   []string
 	dryRun   bool
 	unshared bool // unshared: shared is all there is to be.
@@ -83,9 +82,9 @@ func (f *deployFlags) canaries(word string) (err error) {
 	case err != nil || n < 1:
 		return fmt.Errorf("%q is no number of servers, and no share of the connections like 10%%", word)
 	case ofConnections:
-		f.share = n
+		f.canary.share = n
 	default:
-		f.canary = n
+		f.canary.servers = n
 	}
 	return nil
 }
@@ -103,7 +102,7 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		if err := warnOfApps(ctx, c, client, p.apps, appOrigin{fromFile: p.file != "", deployed: true}); err != nil {
 			return err
 		}
-		req := api.DeployRequest{Project: p.name(), Stage: f.file.cluster.Stage, Canary: f.canary, Share: f.share}
+		req, stage := api.DeployRequest{Project: p.name(), Canary: f.canary.servers, Share: f.canary.share}, f.file.cluster.Stage
 		for _, app := range p.apps {
 			c.warnOfStandalone(app)
 			old, known := p.have[app.Name]
@@ -114,21 +113,21 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			}
 			unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
 			c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
-				slices.Contains(now.Overrides(), spec.PinnedOverride))
+				slices.Contains(spec.Overrides(now), spec.PinnedOverride))
 			sayUnshared(c, old, now)
 			if was, is := old.Process.Environment, now.Process.Environment; known && was != is {
 				c.say("warning: %s runs with -env %s, and this replaces it with -env %s; for a copy beside it: meshnode deploy -stage %[3]s",
 					app.Name, cmp.Or(was, appfile.NoEnv), cmp.Or(is, appfile.NoEnv))
 			}
-			if req.Apps = append(req.Apps, now); req.Stage != "" {
-				warnOfSameValues(ctx, c, client, now, req.Stage)
+			if req.Apps = append(req.Apps, spec.InStage(now, stage)); stage != "" {
+				warnOfSameValues(ctx, c, client, now, stage)
 			}
 		}
 		if f.dryRun {
 			return f.showDryRun(ctx, c, client, req.Apps, p.have)
 		}
 		err = f.propose(ctx, c, client, req, change{done: running, same: "it runs on these files already; for new processes: meshnode reload",
-			before: p.have, do: putEach(req.Apps, p.have, api.StartRequest{Canary: f.canary, Share: f.share})})
+			before: p.have, do: putEach(req.Apps, p.have, api.StartRequest{Canary: req.Canary, Share: req.Share})})
 		if err != nil && p.uninstalled() {
 			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'", p.root)
 		}

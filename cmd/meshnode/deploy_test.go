@@ -20,6 +20,7 @@ func samples() map[string]string {
 	return map[string]string{
 		"interpreter": "prog", "node-args": "--inspect|-r|./x.js", "user": "www-data", "group": "www-data", "instance-var": "SLOT", "increment-var": "PORT",
 		"env": "A=1", "secret-env": "B=2", "filter-env": "AWS_*", "i": "3", "port": "80", "listen-timeout": "5s", "kill-timeout": "5s", "drain-timeout": "7s", "watch-time": "5s",
+		"wave":         "25%",
 		"ignore-watch": "tmp", "watch-delay": "4s", "max-memory-restart": "300M", "min-uptime": "5s", "max-restarts": "3", "restart-delay": "5s", "exp-backoff-restart-delay": "5s",
 		"stop-exit-codes": "7", "cron-restart": "@daily", "health": "/ok", "log-type": "json", "mode": "port", "stop-signal": "SIGINT", "order": "stop-first", "policy": "random",
 		"concurrency": "4", "max-connections": "9", "soft-limit": "3", "queue": "10", "queue-timeout": "2s", "slow-start": "9s", "limit-connections": "9", "limit-per-client": "2",

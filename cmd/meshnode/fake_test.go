@@ -215,6 +215,19 @@ func (f *fakeNode) start(_ context.Context, _ api.Request, r api.StartRequest) (
 	return f.change(r.App.Name, "start", r.App.Name)
 }
 
+// deploy takes the apps of a project, and says that nothing is left to wait for. Apps that run in place meet an older server.
+func (f *fakeNode) deploy(ctx context.Context, req api.Request, r api.DeployRequest) (api.Deployment, error) {
+	if r.Project == "" {
+		return api.Deployment{}, api.Errorf(api.CodeOutdated, "upgrade that server first", "the server web-3 runs an older release")
+	}
+	for _, app := range r.Apps {
+		if _, err := f.start(ctx, req, api.StartRequest{App: app, Replace: true}); err != nil {
+			return api.Deployment{}, err
+		}
+	}
+	return api.Deployment{State: string(spec.Done)}, nil
+}
+
 // keep has an app from now on, as a node shows it.
 func (f *fakeNode) keep(app spec.App) {
 	if f.apps == nil {
@@ -335,7 +348,7 @@ func (f *fakeNode) routes() []api.Route {
 		api.OpStatus.By(f.statusNow), api.OpWorkers.By(f.workersOf), api.OpExplain.By(f.explain), api.OpDescribe.By(f.describe), api.OpProgress.By(f.progressOf), api.OpLogs.By(f.logs),
 		api.OpLeave.By(f.leave), api.OpForceLeave.By(f.forceLeave), api.OpSet.By(f.set), api.OpTend.By(f.tend), api.OpReleases.By(f.releasesOf), api.OpRollback.By(f.rollback),
 		api.OpStart.By(f.start), api.OpReload.By(f.reload), api.OpStop.By(f.stop), api.OpDelete.By(f.delete), api.OpScale.By(f.scale), api.OpKept.By(f.kept),
-		api.OpLook.By(f.look),
+		api.OpLook.By(f.look), api.OpDeploy.By(f.deploy),
 		api.OpMissingChunks.By(func(context.Context, api.Request, api.ChunkNames) (api.ChunkNames, error) {
 			return api.ChunkNames{}, nil
 		}),

@@ -71,6 +71,7 @@ const optionLines = `
 -rate-limit 100/m -host a.b|-rate-limit 50/10s -host a.b|-rate-limit 10r/s -host a.b|-rate-limit 100 -host a.b|-rate-limit 5/m
 -serves true -mode port -port 80|-serves true -port 80|-connect 5433 -port 80
 -no-own-port -host a.b|-no-own-port
+-wave 1|-wave 25%|-wave 0|-wave 101%
 -maintenance-page down.html -host a.b|-client-ca none.pem -host a.b|-trusted-proxy 10.0.0.0/8 -host a.b
 -header X-Frame-Options:DENY -header X-Powered-By: -host a.b|-header X -host a.b|-header X:y|-request-header X-A:b -host a.b|-request-header Host: -host a.b|-strip-path -host a.b -path /api
 -allow 10.0.0.0/8,::1 -allow all -host a.b|-allow home -host a.b|-deny 10.0.0.1 -host a.b|-deny 10.0.0.1|-basic-auth ann:secret -basic-auth bob:x -host a.b|-basic-auth none -host a.b

@@ -51,8 +51,8 @@ func rollbackVerb() verb {
 						changed, err := client.Rollback(ctx, name, release)
 						if err == nil && changed.Deployment == 0 {
 							sayFormer(ctx, c, client, changed)
-							warnOfGuards(c, changed)
 						}
+						warnOfGuards(c, changed)
 						return changed, err
 					},
 					done: running, undoes: true,

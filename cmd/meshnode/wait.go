@@ -15,7 +15,7 @@ const patience = 10 * time.Second
 
 // waiter follows a change to its end and shows how it comes along.
 type waiter struct {
-	*console
+	console  *console
 	client   *api.Client
 	limit    time.Duration
 	deadline time.Time
@@ -32,10 +32,10 @@ func (r *report) newWaiter() *waiter {
 func (w *waiter) until(ctx context.Context, ask func(context.Context) (over bool, err error)) error {
 	w.shown = map[string]string{}
 	w.renew()
-	tick := time.NewTicker(w.poll)
+	tick := time.NewTicker(w.console.poll)
 	defer tick.Stop()
 	for answered := time.Now(); ; {
-		asked, cancel := context.WithTimeout(ctx, min(patience, max(time.Until(w.deadline), w.poll)))
+		asked, cancel := context.WithTimeout(ctx, min(patience, max(time.Until(w.deadline), w.console.poll)))
 		over, err := ask(asked)
 		cancel()
 		switch {
@@ -146,7 +146,7 @@ func (w *waiter) show(p api.Progress) {
 		}
 		if again := n.Node + "\n" + line; w.shown[again] == "" {
 			w.shown[n.Node], w.shown[again] = line, line
-			w.say("%s on %s: %s", p.App, n.Node, line)
+			w.console.say("%s on %s: %s", p.App, n.Node, line)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (w *waiter) showTail(r *api.Refusal) {
 		return
 	}
 	// One write, so that the lines of other apps do not come between.
-	w.say("the last lines of its worker on %s:\n  %s", r.Node, strings.Join(r.Tail, "\n  "))
+	w.console.say("the last lines of its worker on %s:\n  %s", r.Node, strings.Join(r.Tail, "\n  "))
 }
 
 func progressLine(n api.NodeProgress) string {

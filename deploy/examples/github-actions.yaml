@@ -20,7 +20,7 @@ jobs:
       # Modules of machine code must be installed on the platform, and with the Node.js, that the servers have.
       - run: npm ci --omit=dev
       # The job fails where the release is refused, and the former one goes on.
-      - name: Bring the files to the servers, and replace the workers one after the other
+      - name: Bring the files to the servers, and replace the workers
         env:
           CERTIFICATE: ${{ secrets.MESHNODE_CERTIFICATE }}
         run: |

@@ -529,6 +529,12 @@ var table = map[string][]uses{
 		{"node/api", "reads what the control API answers, with its own types"},
 		{"golang.org/x/net/http2", "floods of frames"},
 	},
+	"e2e/project": {
+		{"e2e/suite", "a folder that is deployed"},
+		{"e2e/traffic", "asks whether an app serves"},
+		{"e2e/fixture", "files"},
+		{"e2e/lab", "nodes"},
+	},
 	"e2e/arch": nil, // reads the source, imports nothing of it
 	"e2e/lab": {
 		{"node/api", "reads what the command line answers, with its own types"},
@@ -586,6 +592,7 @@ var testTable = map[string][]uses{
 	"e2e/smoke":      {{"e2e/lab", "hosts, nodes and clients"}},
 	anySuite: {
 		{"e2e/suite", "what suites share"},
+		{"e2e/project", "several apps and a migration"},
 		{"e2e/traffic", "requests and load"},
 		{"e2e/fixture", "scripts, app files and programs"},
 		{"golang.org/x/net/dns/dnsmessage", "plays a name server"},

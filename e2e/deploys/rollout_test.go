@@ -12,10 +12,10 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// reload goes over one server at a time: at no moment two of them run workers of both releases, and the leader comes last.
+// With -wave 1, reload goes over one server at a time: at no moment two of them run workers of both releases, and the leader comes last.
 func TestReloadGoesNodeByNode(t *testing.T) {
 	lab.Beside(t)
-	l, nodes, _ := suite.Rolling(t)
+	l, nodes, _ := suite.Rolling(t, "-wave", "1")
 	load := suite.LoadOn(t, 300, l, nodes)
 	for release := uint64(2); ; release++ {
 		leader, others := suite.LeaderOf(t, nodes)

@@ -17,7 +17,7 @@ func refusing(t *testing.T, nodes []*lab.Node, fails int) (first, second, leader
 	leader, others := suite.LeaderOf(t, nodes)
 	counts := t.TempDir()
 	release = func(env ...string) []string {
-		out := []string{"-n", "web", "-i", "2", "-replace"}
+		out := []string{"-n", "web", "-i", "2", "-replace", "-wave", "1"}
 		for _, e := range append(env, "COUNTS="+counts, fmt.Sprint("FAILS=", fails)) {
 			out = append(out, "-env", e)
 		}

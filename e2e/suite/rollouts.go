@@ -10,13 +10,13 @@ import (
 )
 
 // Rolling returns three servers with two workers of rolling.js on each, and what starts another release of it.
-func Rolling(t *testing.T) (*lab.Lab, []*lab.Node, func(env ...string) []string) {
+func Rolling(t *testing.T, flags ...string) (*lab.Lab, []*lab.Node, func(env ...string) []string) {
 	t.Helper()
 	lab.NeedNode(t)
 	l := lab.New(t, 3)
 	nodes := l.Cluster()
 	release := func(env ...string) []string {
-		args := []string{"-n", "web", "-i", "2", "-replace"}
+		args := append([]string{"-n", "web", "-i", "2", "-replace"}, flags...)
 		for _, e := range env {
 			args = append(args, "-env", e)
 		}

@@ -11,8 +11,6 @@ import (
 type DeployRequest struct {
 	// Project is the name for a new project; empty for apps that run in place. Apps that have a project stay in it.
 	Project string `json:"project,omitempty"`
-	// Stage is the stage that the apps belong to, like staging.
-	Stage string `json:"stage,omitempty"`
 	// Apps are based on the version in their Modified, which is 0 for a new app.
 	Apps []spec.App `json:"apps"`
 	// Renew names the apps that get new workers even if nothing has changed.

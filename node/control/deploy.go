@@ -27,7 +27,7 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 	}
 	state := c.cluster.State()
 	project, notes := projectOf(in, state, all)
-	r := deployment.Request{RunsSteps: !in.SkipSteps, Deployment: spec.Deployment{Project: project, Stage: in.Stage,
+	r := deployment.Request{RunsSteps: !in.SkipSteps, Deployment: spec.Deployment{Project: project,
 		Parallel: max(in.Parallel, 1), Settle: min(max(in.Settle, 0), spec.MaxTimeout), Share: in.Share}}
 	if r.Deployment.Hold = c.canaryServers(in.Canary, in.Share); r.Deployment.Hold > 0 && c.cluster.Alive() < 2 {
 		return api.Deployment{}, noCanary(cmp.Or(project, in.Apps[0].Name))
@@ -116,7 +116,7 @@ func (c *apps) propose(ctx context.Context, r deployment.Request, state *spec.Cl
 	r.Deployment.Time = time.Now().Unix()
 	d, err := deployment.Compose(r, state, all)
 	if errors.Is(err, deployment.ErrNoCanary) {
-		return api.Deployment{}, noCanary(r.Apps[0].App.Name)
+		return api.Deployment{}, noCanary(cmp.Or(d.Project, r.Apps[0].App.Name))
 	}
 	if len(d.Items) == 0 {
 		return api.Deployment{Project: d.Project, State: string(spec.Done)}, nil

@@ -97,8 +97,15 @@ func (c *apps) rollbackProject(ctx context.Context, req api.Request, in api.Proj
 	name, state := req.Part("project"), c.cluster.State()
 	if open, busy := state.DeployingProject(name); busy {
 		_, err := c.steer(ctx, open, fsm.Cancel, "")
-		open, _ = c.cluster.State().Deployment(open.ID)
-		return describeDeployment(open, c.cluster.State()), err
+		after := c.cluster.State()
+		open, _ = after.Deployment(open.ID)
+		out := describeDeployment(open, after)
+		for _, item := range open.Items {
+			if back, exists := after.Apps.Lookup(item.App); exists {
+				out.Notes = append(out.Notes, rollbackNotes(state.Apps.Named(item.App), back)...)
+			}
+		}
+		return out, err
 	}
 	apps := state.AppsOf(name)
 	wentBack := state.Projects[name].RolledBack || len(state.Projects[name].Undo) == 0 && slices.ContainsFunc(apps, takenBack)

@@ -104,7 +104,7 @@ func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackReque
 	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Named(r.App).Rollout.Open() {
 		change, err = c.goBack(ctx, r.App, in.Release)
 	}
-	if err == nil && change.Deployment == 0 {
+	if err == nil {
 		change.Guards = changedGuards(before, c.cluster.State().Apps.Named(r.App))
 		api.Note(ctx, "guards", change.Guards)
 	}

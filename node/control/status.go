@@ -304,7 +304,7 @@ func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatu
 	if past, ok := state.Past(app, release); ok && a.Release != release {
 		out.Refused = refusalOf(past, a.Release)
 	}
-	out.Done = !rolling && (a.Stopped || c.placesSettled(a))
+	out.Done = !rolling && (out.Refused == nil || a.Rollout.Stable != release) && (a.Stopped || c.placesSettled(a))
 	done := 0 // of those that have had their turn
 	for name, m := range c.cluster.Members() {
 		if _, answers := all[name]; m.Status.Up() && !answers {

@@ -315,4 +315,4 @@ func (p *Plane) LetGo() {
 }
 
 // Vacated says that this process has closed the peer port after LetGo, so that requests can be passed to its successor.
-func (p *Plane) Vacated() { close(p.requests.vacated) }
+func Vacated(p *Plane) { close(p.requests.vacated) }

@@ -18,7 +18,7 @@ func leavesPort(r *routes, c *spec.Cluster, name string, port int) bool {
 	switch isSite := len(app.Web.Hosts)+len(app.Web.Paths) > 0 && (app.Web.HTTP() || app.Web.TLS == spec.TLSPassthrough); {
 	case !isSite || hasPort(app.Listen, port):
 		return false
-	case app.Stage != "": // production's clients must never reach it, also while production is stopped
+	case spec.IsStaged(app): // production's clients must never reach it, also while production is stopped
 		return true
 	}
 	listeners := r.at(port)

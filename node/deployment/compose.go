@@ -60,11 +60,8 @@ func Compose(r Request, c *spec.Cluster, all map[string]api.LocalStatus) (spec.D
 		}
 		d.Items = append(d.Items, item)
 	}
-	if d.Hold > 0 && !slices.ContainsFunc(r.Apps, func(w Wanted) bool { return w.App.Placement.Total == 0 }) {
+	if d.Hold > 0 && (!chooseCanaries(&d) || !slices.ContainsFunc(r.Apps, func(w Wanted) bool { return w.App.Placement.Total == 0 })) {
 		return d, ErrNoCanary
-	}
-	if d.Hold > 0 {
-		chooseCanaries(&d)
 	}
 	for i := range d.Items {
 		d.Items[i].Before = nil // the state machine takes its own
@@ -90,7 +87,7 @@ func composeItem(w Wanted, c *spec.Cluster, now Activity, runsSteps, last bool) 
 	default:
 		item.Condition = spec.Broken
 	}
-	item.Role = roleOf(want, old, now, last)
+	item.Role = roleOf(want, old, now, last && (runsSteps || !exists))
 	if item.Role.Runs() {
 		settleStep(&item, c, now, runsSteps)
 	}
@@ -129,8 +126,6 @@ func settleStep(item *spec.Item, c *spec.Cluster, now Activity, runsSteps bool) 
 	again := newest.SameProcess(*item.Want)
 	failed := newest.Step.State == spec.Failed || newest.Step.State == spec.Running || newest.Step.IsZero() && now.Failed
 	switch {
-	case !runsSteps && item.Role == spec.RoleUntriedStep && item.Before.Step.IsZero():
-		item.Role = "" // it may be a server that has crashed
 	case !runsSteps:
 		item.Role = spec.RoleIdleStep
 	case again && failed:
@@ -154,17 +149,20 @@ func mayRefuseClients(app spec.App) bool {
 }
 
 // chooseCanaries holds the rollouts of the apps that run on every server. Other running apps keep their release until the promotion.
-func chooseCanaries(d *spec.Deployment) {
-	found := false
+// It reports false if such an app would change without any canary.
+func chooseCanaries(d *spec.Deployment) bool {
+	found, needed := false, false
 	for i := range d.Items {
 		if item := &d.Items[i]; item.Role == "" && item.Condition == spec.Serving {
 			item.Canary = item.Want.Placement.Total == 0 && !item.Want.Job()
 			item.Deferred, found = !item.Canary, found || item.Canary && item.MakesRelease()
+			needed = needed || item.Deferred && item.MakesRelease() && !item.Want.Job()
 		}
 	}
 	if !found { // nothing would wait for a promotion
 		d.Hold, d.Share = 0, 0
 	}
+	return found || !needed
 }
 
 // Repeats reports whether a request asks for what an open deployment does already.

@@ -11,7 +11,11 @@ import (
 // RollbackOf returns the apps of a project as they were before its last deployment. Apps that it added are stopped, so that they keep
 // their settings and secrets.
 func RollbackOf(project string, c *spec.Cluster) (wanted []Wanted, err error) {
-	for _, undo := range undoOf(project, c) {
+	all := undoOf(project, c)
+	if !slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Release != 0 }) { // a first deployment
+		all = nil
+	}
+	for _, undo := range all {
 		now, exists := c.Apps.Lookup(undo.App)
 		if !exists || now.ProjectName() != project {
 			continue
@@ -70,11 +74,11 @@ func Former(past, now spec.App) spec.App {
 	for _, name := range slices.Sorted(maps.Keys(now.Process.SecretEnv)) {
 		_, secret := past.Process.SecretEnv[name]
 		if _, plain := past.Env[name]; !plain && !secret && name != spec.BasicAuthPassword {
-			back, kept = back.WithSetting(spec.VariableOverride+name, now), append(kept, spec.VariableOverride+name)
+			back, kept = spec.WithSetting(back, spec.VariableOverride+name, now), append(kept, spec.VariableOverride+name)
 		}
 	}
 	for _, key := range kept {
-		back = back.WithOverride(key, slices.Contains(now.Overrides(), key))
+		back = spec.WithOverride(back, key, slices.Contains(spec.Overrides(now), key))
 	}
 	return back
 }

@@ -37,7 +37,6 @@ const (
 // Spec is what a worker is started with. It is not changed after it was handed over.
 type Spec struct {
 	App       string
-	AppID     uint64 // AppID tells the app from a deleted one of the same name; 0 in workers of older releases.
 	Release   uint64
 	Command   []string // Command is argv; a bare program name is looked up in PATH.
 	Dir       string   // Dir is the absolute working directory.
@@ -75,6 +74,7 @@ type Account struct {
 	PM2          bool     // PM2 gives what PM2 gives without being asked: see habits.
 	Header       byte     // Header is the version of the PROXY protocol header that it is given before each connection; 0 = none.
 	Limits       Limits
+	AppID        uint64 // AppID tells the app from a deleted one of the same name; 0 in workers of older releases.
 
 	Embedded Embedded `json:"-"` // Embedded serves in place of a process; nil = the command is started.
 }
@@ -172,7 +172,7 @@ type Worker struct {
 // Exit is one end of a worker's process.
 type Exit struct {
 	Worker
-	AppID  uint64 // AppID is that of its Spec.
+	AppID  uint64 // AppID is that of its Account.
 	Code   int    // Code is the exit code, -1 when a signal ended it.
 	Signal string // Signal is such as "SIGKILL", else empty.
 	Reason string // Reason is how it ended and why, in words.

@@ -270,12 +270,12 @@ func (s *Supervisor) Releases(app string) (out []uint64) {
 	return out
 }
 
-// AppIDs returns the Spec.AppID of each slot of an app that has begun.
+// AppIDs returns the Account.AppID of each slot of an app that has begun.
 func AppIDs(s *Supervisor, app string) map[int]uint64 {
 	ids := make(map[int]uint64)
 	for _, sl := range s.slotsOf(app) {
 		if spec := sl.runs.Load(); spec != nil {
-			ids[sl.index] = spec.AppID
+			ids[sl.index] = spec.Account.AppID
 		}
 	}
 	return ids

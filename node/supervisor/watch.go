@@ -241,7 +241,7 @@ func (p *process) kill() {
 
 // lastWord is the process's end for those who keep a record. The slot calls it, which knows whether the process was to end.
 func (p *process) lastWord() Exit {
-	e := Exit{Worker: p.Worker, AppID: p.spec.AppID, Code: p.end.code(), Reason: p.end.String()}
+	e := Exit{Worker: p.Worker, AppID: p.spec.Account.AppID, Code: p.end.code(), Reason: p.end.String()}
 	if p.end.err == nil && p.end.status.Signaled() {
 		e.Signal = unix.SignalName(p.end.status.Signal())
 	}

@@ -51,7 +51,7 @@ func (w *Workers) RunsDeleted(app spec.App) bool {
 		if id == 0 {
 			id = w.former.ids[app.Name]
 		}
-		if id != app.Created {
+		if id != 0 && id != app.Created {
 			return true
 		}
 	}

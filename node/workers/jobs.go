@@ -92,6 +92,9 @@ func (w *Workers) noteRuns(ctx context.Context) {
 	}
 	for _, s := range slots {
 		app := c.Apps.Named(s.App)
+		if s.StartedAt.IsZero() && w.former.hasRun(app) {
+			s.StartedAt = time.Unix(max(app.Since, 1), 0)
+		}
 		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
 			continue
 		}

@@ -17,12 +17,13 @@ func workerSpec(app spec.App) supervisor.Spec {
 	settled, strict := app.Restart.Delay > 0 || app.Restart.Backoff > 0, app.Health.Hang > 0
 	app = app.WithDefaults() // an app that an older release wrote has not all of them
 	mode := dataplane.ModeOf(app)
-	s := supervisor.Spec{App: app.Name, AppID: app.Created, Release: app.Release, Command: app.Command, Dir: app.Dir, Mode: mode,
+	s := supervisor.Spec{App: app.Name, Release: app.Release, Command: app.Command, Dir: app.Dir, Mode: mode,
 		WaitReady: app.WaitReady,
 		Serves:    mode != supervisor.ModeCluster && (len(app.Listen) > 0 || app.Web.HTTP()),
 		Times: supervisor.Times{Listen: spec.Seconds(app.Timeouts.Listen), Watch: spec.Seconds(max(app.Timeouts.Watch, 0)), Drain: spec.Seconds(app.Timeouts.Drain),
 			Kill: spec.Seconds(app.Timeouts.Kill)},
 		Account: accountOf(app.Process), Restart: restartOf(app.Restart), Health: healthOf(app), Logs: logsOf(app.Logs)}
+	s.Account.AppID = app.Created
 	if app.Process.PM2 && !app.WaitReady { // there it is how long a reload waits, and no worker has to listen by then
 		s.Times.Listen = max(s.Times.Listen, supervisor.Quiet)
 	}

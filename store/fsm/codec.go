@@ -94,7 +94,7 @@ func versionOf(content any) byte {
 
 func versionOfApp(app spec.App) byte {
 	switch {
-	case app.UsesDeployments():
+	case spec.UsesDeployments(app):
 		return version
 	case app.Web.OwnPortClosed:
 		return eighthVersion

@@ -150,7 +150,7 @@ func closeIfFinal(next *spec.Cluster, d *spec.Deployment) {
 	}
 	editProject(next, d.Project, func(p *spec.Project) {
 		p.RolledBack, p.Restored = d.State == spec.RolledBack && !d.Rollback, d.State != spec.RolledBack && d.Rollback
-		if undo := undoOf(*d); len(undo) > 0 {
+		if undo := undoOf(*d); len(undo) > 0 && d.State != spec.RolledBack {
 			p.Undo = undo
 		}
 	})

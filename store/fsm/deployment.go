@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"meshnode/store/spec"
@@ -68,7 +70,7 @@ func (c *Claim) validate() error {
 
 func claim(next *spec.Cluster, c *Claim) (*spec.App, error) {
 	app := next.Apps.Named(c.App)
-	if app.Created != c.Created || app.Release != c.Release || !app.MayClaimStep(c.Node) {
+	if app.Created != c.Created || app.Release != c.Release || !spec.MayClaimStep(app, c.Node) {
 		return nil, fmt.Errorf("step %s: %w", c.App, ErrConflict)
 	}
 	app.Step.Runs = append(slices.Clone(app.Step.Runs), spec.StepRun{Node: c.Node, Token: c.Token})
@@ -152,14 +154,11 @@ func beginItem(next *spec.Cluster, d *spec.Deployment, i int, nodes []string) {
 	if d.Project != "" {
 		app.Project = d.Project
 	}
-	if d.Stage != "" {
-		app.Stage = d.Stage
-	}
 	switch {
 	case item.Role.Runs():
 		app.Step, app.Rollout = spec.Step{State: spec.Running}, spec.Rollout{}
-	case item.Role == spec.RoleIdleStep && old.Step.State == spec.Failed: // it must still run before an app passes it
-		app.Step, app.Rollout = spec.Step{State: spec.Failed, Why: old.Step.Why}, spec.Rollout{}
+	case item.Role == spec.RoleIdleStep && item.Condition == spec.Broken: // it must still run before an app passes it
+		app.Step, app.Rollout = spec.Step{State: spec.Failed, Why: cmp.Or(old.Step.Why, "it has not ended well yet")}, spec.Rollout{}
 	case item.Role == spec.RoleIdleStep && app.Release != old.Release:
 		app.Step, app.Rollout = spec.Step{State: spec.Skipped}, spec.Rollout{}
 	case app.Rollout.Open():
@@ -203,7 +202,7 @@ func failItem(next *spec.Cluster, d *spec.Deployment, i int, f spec.Failure) {
 	}
 	because := spec.Failure{Why: item.App + " has failed"}
 	switch {
-	case d.Atomic() && (item.Condition != spec.Broken || item.Role.Runs()):
+	case d.Atomic() && isToBlame(*item):
 		rollBackAll(next, d, because)
 		return
 	case !begun:
@@ -260,11 +259,14 @@ func rollBackItem(next *spec.Cluster, item *spec.Item) {
 	item.State = spec.RolledBack
 	now := next.Apps.Named(item.App)
 	if item.Before == nil {
-		forget(next, item.App)
+		dropNewApp(next, item, now)
 		return
 	}
 	back := withOperatorChanges(*item.Before, *item.Want, now)
 	back.Learned, back.Placed, back.Ran, back.Newest = now.Learned, now.Placed, now.Ran, max(now.Newest, now.Release)
+	if item.Before.Placement.Pinned && moves(*item) { // its files are where it was
+		back.Placed = item.Before.Placed
+	}
 	if back.Order == spec.OrderRestart {
 		back.Order = spec.OrderStartFirst
 	}
@@ -272,14 +274,47 @@ func rollBackItem(next *spec.Cluster, item *spec.Item) {
 		back.Step.State = spec.Skipped
 	}
 	if now.Release != back.Release {
+		if !now.Service.IsZero() && !now.Rollout.Open() && !now.Placement.Single() && !back.Stopped && item.Condition == spec.Serving {
+			back.Rollout.Stable = now.Release // replicas must not restart together
+		}
 		now.Rollout = spec.Rollout{}
 		next.History = maps.Clone(next.History)
 		next.History[item.App] = slices.DeleteFunc(slices.Clone(next.History[item.App]), func(p spec.Past) bool {
 			return p.App.Release == back.Release
 		})
-		file(next, spec.Past{App: now, Refused: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail}, 0)
+		file(next, spec.Past{App: now, Refused: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail}, back.Rollout.Stable)
 	}
 	store(next, back)
+}
+
+// dropNewApp deletes an app that the deployment has added. A step that has run, or still runs, stays: without its record it would be
+// stopped in the middle, or run again.
+func dropNewApp(next *spec.Cluster, item *spec.Item, now spec.App) {
+	switch _, running := now.Step.OpenRun(); {
+	case now.Step.State == spec.Done:
+		item.State, item.Failure = spec.Done, spec.Failure{}
+	case now.Step.State == spec.Running && running:
+		item.State = spec.Failed
+		editStep(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, item.Failure.Why })
+	default:
+		forget(next, item.App)
+	}
+}
+
+// moves reports whether an item changes the placement of an app.
+func moves(item spec.Item) bool {
+	return !reflect.DeepEqual(item.Before.Placement, item.Want.Placement)
+}
+
+// isToBlame reports whether the deployment may have caused the failure of an item.
+func isToBlame(item spec.Item) bool {
+	switch {
+	case item.Role.Runs() || item.Condition == "":
+		return true
+	case item.Condition == spec.Broken:
+		return false
+	}
+	return item.MakesRelease() || moves(item)
 }
 
 // interrupt fails an app in the deployment that has locked it, and reports whether there is one.

@@ -110,8 +110,6 @@ type Standing struct {
 	Ran Ran `json:"ran,omitzero"`
 	// Project is the project whose deployment changed the app last.
 	Project string `json:"project,omitempty"`
-	// Stage is the stage that the app was deployed to, like staging.
-	Stage string `json:"stage,omitempty"`
 	// Step is the run of Release, if the app is a step such as a migration.
 	Step Step `json:"step,omitzero"`
 }

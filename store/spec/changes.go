@@ -107,6 +107,6 @@ func (c *Cluster) MidRollout(before *Cluster) bool {
 }
 
 func (a App) withoutRollout() App {
-	a.Standing = Standing{Created: a.Created, Learned: a.Learned, Stage: a.Stage}
+	a.Standing = Standing{Created: a.Created, Learned: a.Learned}
 	return a
 }

@@ -59,8 +59,6 @@ type Deployment struct {
 	ID uint64 `json:"id"`
 	// Project is empty for apps that run in place.
 	Project string `json:"project,omitempty"`
-	// Stage is the name of the stage, if the project is a copy of another one.
-	Stage string `json:"stage,omitempty"`
 	// Rollback is true if it restores former releases.
 	Rollback bool `json:"rollback,omitempty"`
 	// Hold and Share are those of the canaries' rollouts, until the deployment is promoted.
@@ -168,7 +166,7 @@ func (c *Cluster) PendingVersions(app string) (versions []App) {
 // WithoutDeployments returns the configuration as a snapshot holds it. Apps that may still go back have their former version.
 func (c *Cluster) WithoutDeployments() *Cluster {
 	strip := func(app App) App {
-		app.Project, app.Stage, app.Step = "", "", Step{}
+		app.Project, app.Step = "", Step{}
 		return app
 	}
 	out, apps := *c, make(map[string]App, c.Apps.Len())

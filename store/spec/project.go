@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Project is what the cluster remembers of the apps that are deployed from one folder. They name it in App.ProjectName.
@@ -43,6 +44,22 @@ func (c *Cluster) AppsOf(project string) (apps []App) {
 	return apps
 }
 
+// stagePrefix begins the entry of Process.Typed that names an app's stage. There it outlasts snapshots and older command lines.
+const stagePrefix = "stage="
+
+// IsStaged reports whether an app is a copy that was deployed to a stage.
+func IsStaged(a App) bool {
+	return slices.ContainsFunc(a.Process.Typed, func(word string) bool { return strings.HasPrefix(word, stagePrefix) })
+}
+
+// InStage returns the app marked as a copy for a stage, unless that is empty.
+func InStage(a App, stage string) App {
+	if stage != "" && !IsStaged(a) {
+		a.Process.Typed = append(slices.Clone(a.Process.Typed), stagePrefix+stage)
+	}
+	return a
+}
+
 // SameSettings reports whether changing a into b would change nothing. Who deployed the same files is no change.
 func (a App) SameSettings(b App) bool {
 	if a.Order == OrderRestart { // it holds for one release
@@ -57,6 +74,6 @@ func (a App) SameSettings(b App) bool {
 }
 
 // UsesDeployments reports whether a has something that came with version 9 of the frames.
-func (a App) UsesDeployments() bool {
-	return a.Project != "" || a.Stage != "" || !a.Step.IsZero() || a.Wave != Wave{}
+func UsesDeployments(a App) bool {
+	return a.Project != "" || !a.Step.IsZero() || a.Wave != Wave{}
 }

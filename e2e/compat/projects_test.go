@@ -1,0 +1,81 @@
+package compat
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
+)
+
+// Apps that a former release has deployed are a project after the upgrade. They keep their shared folder and their flags, their migration
+// does not run again, and the former command line goes on working.
+func TestFormerDeploysBecomeAProject(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	for _, commit := range fixture.Releases()[1:] {
+		t.Run(commit[:7], func(t *testing.T) {
+			old, l := lab.Release(t, commit), lab.New(t, 1)
+			n := l.Host(1).Prepare()
+			n.Program = old
+			n.Restart()
+			n.Voters(30*time.Second, 1, 1)
+			p := project.New(t, l, n, project.Migration, "name: shop, script: server.js", "name: api, script: server.js, env: { PORT: 3001 }")
+			byOld := func(args ...string) {
+				t.Helper()
+				if r := n.RunBy(old, args...); r.Code != 0 {
+					t.Fatalf("the former %v: exit %d\n%s%s", args, r.Code, r.Out, r.Err)
+				}
+			}
+			byOld("deploy", "-shared", "uploads", "-namespace", "web", p.Dir)
+			p.ExpectAnswer(3000, "/write", "1")
+			byOld("upgrade", fixture.Another(t, "meshnode-next"))
+			suite.AwaitOutput(t, n, `"ran"`, "describe", "-json", "migrate")
+			n.Kill()
+			n.Program = ""
+			n.Restart()
+			suite.AwaitOutput(t, n, "has run", "status")
+
+			p.Release("2", 0)
+			p.ExpectAnswer(3000, "/uploads", "[photo]")
+			project.ExpectText(t, n.Must("describe", "web"), filepath.Join("shared", "migrate", "uploads"))
+			n.Must("rollback", "migrate") // the project has the name of its folder
+			p.ExpectAnswer(3001, "/", "1")
+			p.ExpectRuns("1 2")
+
+			p.Write("VERSION", "3")
+			byOld("deploy", "-shared", "uploads", p.Dir)
+			byOld("snapshot", "save", filepath.Join(t.TempDir(), "backup"))
+			p.ExpectAnswer(3001, "/", "3")
+			p.ExpectAnswer(3000, "/uploads", "[photo]")
+		})
+	}
+}
+
+func TestUserFlagOfTheFirstDeployingReleaseStays(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	old, l := lab.Release(t, fixture.Releases()[1]), lab.New(t, 1)
+	if !l.Spaces() {
+		t.Skip("needs root")
+	}
+	n := l.Host(1).Prepare()
+	n.Program = old
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	p := project.New(t, l, n, "name: shop, script: server.js")
+	for _, dir := range []string{n.Dir, p.Notes} {
+		fixture.RunShell(t, dir, `while [ "$PWD" != /tmp ] && [ "$PWD" != / ] && [ "$PWD" != "$TMPDIR" ]; do chmod o+x .; cd ..; done`)
+	}
+	for _, args := range [][]string{{"deploy", "-user", "40001", p.Dir}, {"upgrade", fixture.Another(t, "meshnode-next")}} {
+		if r := n.RunBy(old, args...); r.Code != 0 {
+			t.Fatalf("the former %v: exit %d\n%s%s", args, r.Code, r.Out, r.Err)
+		}
+	}
+	n.Voters(30*time.Second, 1, 1)
+	project.ExpectText(t, p.Release("2", 0), "shop keeps -user=40001")
+	p.ExpectAnswer(3000, "/user", "40001")
+}

@@ -1,0 +1,285 @@
+package deployment
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+
+	"meshnode/node/api"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+func deployed(t *testing.T, versions ...int) *simCluster {
+	t.Helper()
+	c := newSimCluster(t, 1)
+	for _, version := range versions {
+		if d := c.deploy(wanting(project(version, 1))); d.State != spec.Done {
+			t.Fatalf("version %d: %+v", version, d)
+		}
+	}
+	return c
+}
+
+func (c *simCluster) expect(d spec.Deployment, state spec.Outcome, versions string) {
+	c.t.Helper()
+	if d.State != state || c.versions() != versions {
+		c.t.Fatalf("it is %s with %s, want %s with %s: %+v", d.State, c.versions(), state, versions, d.Items)
+	}
+	c.recover()
+}
+
+func (c *simCluster) rollback() spec.Deployment {
+	c.t.Helper()
+	wanted, err := RollbackOf("web", c.state())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return c.deploy(Request{Apps: wanted, Deployment: spec.Deployment{Rollback: true, Parallel: 10}})
+}
+
+func TestRepeatedDeployRunsOnlyAFailedStep(t *testing.T) {
+	c := deployed(t, 1)
+	c.broken["migrate2"] = "all"
+	c.expect(c.deploy(wanting(project(2, 1))), spec.RolledBack, allAt(1))
+	c.broken = map[string]string{"api2": "all"}
+	c.expect(c.deploy(wanting(project(2, 1))), spec.RolledBack, allAt(1))
+	clear(c.broken)
+	c.expect(c.deploy(wanting(project(2, 1))), spec.Done, allAt(2))
+	if id := c.propose(wanting(project(2, 1))); id != 0 || c.runsOf(1) != 1 || c.runsOf(2) != 1 {
+		t.Errorf("deployment %d; the steps have ended %v", id, c.ended)
+	}
+}
+
+func TestFailedStepOfAFirstDeployIsNeverPassed(t *testing.T) {
+	c := deployed(t)
+	c.broken["migrate1"] = "all"
+	c.expect(c.deploy(wanting(project(1, 1))), spec.Failed, "migrate=1")
+	for _, s := range c.servers {
+		c.reboot(s)
+	}
+	c.recover()
+	c.expect(c.deploy(wanting(project(1, 1))), spec.Failed, "migrate=1")
+	clear(c.broken)
+	c.expect(c.deploy(wanting(project(1, 1))), spec.Done, allAt(1))
+}
+
+func TestFailureRestoresSettingsAndDeletesNewApps(t *testing.T) {
+	c := deployed(t, 1)
+	apps := project(2, 1)
+	apps[1].Workers = 7
+	added := apps[1]
+	added.Name, c.broken["added2"] = "added", "all"
+	c.expect(c.deploy(wanting(append(apps, added))), spec.RolledBack, allAt(1))
+	if web := c.state().Apps.Named("web"); web.Workers != 0 || web.Release != 1 || web.Newest != 2 {
+		t.Errorf("%d workers of release %d, newest %d", web.Workers, web.Release, web.Newest)
+	}
+}
+
+func TestRollbackRestoresAllAppsAndRunsNoStep(t *testing.T) {
+	c := deployed(t, 1)
+	apps := project(2, 1)
+	apps[1].Process.SecretEnv = map[string]string{"KEY": spec.SealedPrefix + "x"}
+	added := apps[2]
+	added.Name = "added"
+	c.expect(c.deploy(wanting(append(apps, added))), spec.Done, "added=2 "+allAt(2))
+	c.expect(c.rollback(), spec.Done, "added=2 "+allAt(1))
+	if all := c.state().Apps; !all.Named("added").Stopped || all.Named("web").Process.SecretEnv["KEY"] == "" {
+		t.Errorf("added: %+v\nweb: %+v", all.Named("added"), all.Named("web"))
+	}
+	c.expect(c.rollback(), spec.Done, "added=2 "+allAt(2))
+	if c.state().Apps.Named("added").Stopped || c.runsOf(1) != 1 || c.runsOf(2) != 1 {
+		t.Errorf("the steps have ended %v; added: %+v", c.ended, c.state().Apps.Named("added"))
+	}
+}
+
+func TestFirstDeploymentHasNoRollback(t *testing.T) {
+	if wanted, err := RollbackOf("web", deployed(t, 1).state()); err == nil {
+		t.Errorf("it would lead to %+v", wanted)
+	}
+}
+
+func TestNewStepIsRememberedWhenTheOthersGoBack(t *testing.T) {
+	c := deployed(t)
+	c.expect(c.deploy(wanting(project(1, 1)[1:])), spec.Done, "api=1 bot=1 web=1 worker=1")
+	c.broken["api2"] = "all"
+	c.expect(c.deploy(wanting(project(2, 1))), spec.RolledBack, "api=1 bot=1 migrate=2 web=1 worker=1")
+	clear(c.broken)
+	if c.expect(c.deploy(wanting(project(2, 1))), spec.Done, allAt(2)); c.runsOf(2) != 1 {
+		t.Errorf("the steps have ended %v", c.ended)
+	}
+}
+
+func TestPinnedAppReturnsToItsServer(t *testing.T) {
+	c, apps := deployed(t), project(1, 1)
+	apps[4].Placement.Pinned = true
+	c.expect(c.deploy(wanting(apps)), spec.Done, allAt(1))
+	home, other := c.state().Apps.Named("bot").Placed, "a"
+	if home[other] > 0 {
+		other = "b"
+	}
+	apps[4].Placement.Nodes, c.broken["bot1"] = []string{other}, other
+	c.expect(c.deploy(wanting(apps)), spec.RolledBack, allAt(1))
+	if now := c.state().Apps.Named("bot").Placed; !maps.Equal(now, home) {
+		t.Errorf("it is on %v, and its files are on %v", now, home)
+	}
+}
+
+func TestServiceGoesBackOnOneServerAtATime(t *testing.T) {
+	c := deployed(t)
+	for version := 1; version <= 2; version++ {
+		apps := project(version, 1)
+		apps[1].Mode, apps[1].Listen, apps[1].Service.Serves = spec.ModePort, []string{":5432"}, "true"
+		c.broken["bot2"] = "all"
+		c.deploy(wanting(apps))
+	}
+	if web := c.state().Apps.Named("web"); web.Release != 1 || web.Rollout.Stable != 2 {
+		t.Errorf("release %d, %+v", web.Release, web.Rollout)
+	}
+	c.recover()
+}
+
+func TestCanaryIsNeverIgnored(t *testing.T) {
+	c, apps := deployed(t, 1), project(2, 0)
+	r := wanting([]spec.App{apps[0], apps[4]})
+	r.Deployment.Hold = 1
+	if _, err := Compose(r, c.state(), map[string]api.LocalStatus{"a": *c.servers[0].report(), "b": *c.servers[1].report(),
+		"c": *c.servers[2].report()}); !errors.Is(err, ErrNoCanary) {
+		t.Errorf("the bot would change at once: %v", err)
+	}
+}
+
+// An older command line puts one app after the other, and leaves no record.
+func TestAppsWithoutARecordAreAProject(t *testing.T) {
+	c := deployed(t)
+	for version := 1; version <= 2; version++ {
+		for _, app := range project(version, 1)[1:] {
+			if err := c.apply(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Serves: true, Time: 1}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 30 {
+			c.round(0)
+		}
+	}
+	c.expect(c.rollback(), spec.Done, "api=1 bot=1 web=1 worker=1")
+	if _, recorded := c.state().Projects["web"]; !recorded {
+		t.Error("the project has no record")
+	}
+}
+
+func TestCanaryRunsTheStepAndDefersSingleApps(t *testing.T) {
+	c := deployed(t, 1)
+	r := wanting(project(2, 1))
+	r.Deployment.Hold, r.Deployment.Parallel = 1, 10
+	id := c.propose(r)
+	for range 50 {
+		c.round(0)
+	}
+	if got := c.versions(); got != "api=2 bot=1 migrate=2 web=2 worker=2" || !c.state().Apps.Named("web").Rollout.Held() || c.runsOf(2) != 1 {
+		t.Fatalf("%s; the steps have ended %v", got, c.ended)
+	}
+	if open, _ := c.state().Deployment(id); !Repeats(r, open, c.state()) || Repeats(wanting(project(3, 1)), open, c.state()) {
+		t.Error("the same request is not told from another one")
+	}
+	if err := c.apply(fsm.Command{Proceed: &fsm.Proceed{Deployment: id, Action: fsm.Promote}}); err != nil {
+		t.Fatal(err)
+	}
+	c.expect(c.finish(id, func() { c.round(0) }), spec.Done, allAt(2))
+}
+
+func TestOperatorsDuringADeployment(t *testing.T) {
+	c := deployed(t, 1)
+	id := c.propose(wanting(project(2, 1)))
+	put := func(change func(*spec.App)) error {
+		app := c.state().Apps.Named("web").Clone()
+		change(&app)
+		return c.apply(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Time: 1}})
+	}
+	if err := put(func(a *spec.App) { a.Env["X"] = "1" }); !errors.Is(err, fsm.ErrRollout) {
+		t.Errorf("another release: %v", err)
+	}
+	if err := put(func(a *spec.App) { a.Workers = 5 }); err != nil {
+		t.Errorf("scale: %v", err)
+	}
+	for c.state().Apps.Named("web").Release == 1 {
+		c.round(0)
+	}
+	before := c.state()
+	if snapshot := before.WithoutDeployments(); snapshot.Apps.Named("web").Release != 1 || spec.UsesDeployments(snapshot.Apps.Named("migrate")) {
+		t.Errorf("a snapshot has %+v", snapshot.Apps)
+	}
+	if err := c.apply(fsm.Command{Delete: &fsm.Delete{Name: "bot"}}); err != nil {
+		t.Fatal(err)
+	}
+	if changed := c.state().ChangedApps(before); !slices.Contains(changed, "web") || !slices.Contains(changed, "bot") {
+		t.Errorf("readers see changes of %v", changed)
+	}
+	d, _ := c.state().Deployment(id)
+	if c.expect(d, spec.RolledBack, "api=1 migrate=1 web=1 worker=1"); c.state().Apps.Named("web").Workers != 5 {
+		t.Error("the scale is lost")
+	}
+}
+
+func TestOpenDeploymentSurvivesASnapshotAndANewKey(t *testing.T) {
+	c := deployed(t)
+	apps := project(1, 1)
+	apps[1].Process.SecretEnv = map[string]string{"KEY": spec.SealedPrefix + "old"}
+	id := c.propose(wanting(apps))
+	values := map[string]string{spec.SealedPrefix + "old": spec.SealedPrefix + "new"}
+	if err := c.apply(fsm.Command{Reseal: &fsm.Reseal{App: "web", Values: values}}); err != nil {
+		t.Fatal(err)
+	}
+	raw, err := new(fsm.StateEncoder).Encode(c.state())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if restored, err := fsm.DecodeState(raw); err != nil || restored.Hash() != c.state().Hash() || int(raw[1]) != fsm.VersionOfDeployments {
+		t.Fatalf("version %d: %v", raw[1], err)
+	}
+	c.expect(c.finish(id, func() { c.round(0) }), spec.Done, allAt(1))
+	if got := c.state().Apps.Named("web").Process.SecretEnv["KEY"]; got != spec.SealedPrefix+"new" {
+		t.Errorf("the secret is %s", got)
+	}
+}
+
+func TestOrderOfApps(t *testing.T) {
+	running, waiting := spec.Item{App: "a", State: spec.Running}, spec.Item{App: "b", State: spec.Waiting}
+	exclusive := func(i spec.Item) spec.Item { i.Exclusive = true; return i }
+	step := func(i spec.Item) spec.Item { i.Role = spec.RoleStep; return i }
+	for name, c := range map[string]struct {
+		items    []spec.Item
+		parallel int
+		first    passage
+		begins   bool
+	}{
+		"independent apps overlap":      {[]spec.Item{running, waiting}, 2, working, true},
+		"not beyond the limit":          {[]spec.Item{running, waiting}, 1, ready, false},
+		"a start waits for earlier":     {[]spec.Item{running, exclusive(waiting)}, 2, working, false},
+		"until they are ready":          {[]spec.Item{running, exclusive(waiting)}, 2, ready, true},
+		"later apps wait for a start":   {[]spec.Item{exclusive(running), waiting}, 2, working, false},
+		"a step waits for their end":    {[]spec.Item{running, step(waiting)}, 2, ready, false},
+		"no app passes a step":          {[]spec.Item{step(running), waiting}, 2, ready, false},
+		"a held canary holds no one up": {[]spec.Item{running, step(waiting)}, 1, held, true},
+	} {
+		if _, begins := nextToBegin(spec.Deployment{Items: c.items, Parallel: c.parallel}, map[string]passage{"a": c.first}); begins != c.begins {
+			t.Errorf("%s: begins %v", name, begins)
+		}
+	}
+}
+
+func TestProgramThatMayHoldItsPortChangesAlone(t *testing.T) {
+	program := spec.App{Name: "db", Order: spec.OrderStopFirst}
+	balanced, forked, job := program, program, program
+	balanced.Listen, forked.Process.Fork = []string{":5432"}, true
+	job.Restart.Cron, job.Restart.Off = "0 3 * * *", true
+	if isIndependent(program, program) {
+		t.Error("later apps restart while its port is closed")
+	}
+	for i, app := range []spec.App{balanced, forked, job} {
+		if !isIndependent(app, app) {
+			t.Errorf("app %d holds the others up", i)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package reconcile
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWavesOfOneServer(t *testing.T) {
+	for wave, want := range map[int][]int{1: {1, 1, 1, 1, 1, 1, 1, 1}, 4: {1, 3, 4}, 2: {1, 2, 2, 2, 1}} {
+		wanted := []Want{{App: "a", Workers: 8, Wave: wave, Release: 2, Trial: true}}
+		var have []Have
+		for i := range 8 {
+			have = append(have, slot(i, 1))
+		}
+		var sizes []int
+		for steps := Plan(wanted, have); len(steps) > 0; steps = Plan(wanted, have) {
+			sizes, have = append(sizes, len(steps)), apply(wanted, have, steps)
+		}
+		if !slices.Equal(sizes, want) {
+			t.Errorf("at most %d: %v, want %v", wave, sizes, want)
+		}
+	}
+}
+
+func TestFirstWorkerIsAloneAlsoWhereSlotsAreEmptyOrDown(t *testing.T) {
+	wanted := []Want{{App: "a", Workers: 4, Wave: 4, Release: 2, Trial: true}}
+	have := []Have{{App: "a", Release: 1}, {App: "a", Slot: 1, Release: 1}}
+	if steps := Plan(wanted, have); len(steps) != 1 {
+		t.Errorf("at first: %v", steps)
+	}
+	have[0].Release = 2
+	if steps := Plan(wanted, have); len(steps) != 0 {
+		t.Errorf("while it starts: %v", steps)
+	}
+}
+
+func TestWavesOfServers(t *testing.T) {
+	for _, c := range []struct {
+		wave int
+		want string
+	}{{1, "b c d e f g a idle"}, {2, "b c,d e,f g a idle"}, {100, "b c,d,e f,g a idle"}} {
+		r := Rolling{Leader: "a", Wave: c.wave, Peers: []Peer{{Name: "idle"}}}
+		for _, name := range strings.Fields("a b c d e f g") {
+			r.Peers = append(r.Peers, Peer{Name: name, Wave: 1})
+		}
+		var waves []string
+		for move, nodes, _ := Next(r); move == Turn; move, nodes, _ = Next(r) {
+			waves, r.Turns = append(waves, strings.Join(nodes, ",")), append(r.Turns, nodes...)
+			if move, more, _ := Next(r); move != Wait {
+				t.Errorf("at most %d: %v follow before %v have proved the release", c.wave, more, nodes)
+			}
+			for i, p := range r.Peers {
+				r.Peers[i].Done = slices.Contains(r.Turns, p.Name)
+			}
+		}
+		if got := strings.Join(waves, " "); got != c.want {
+			t.Errorf("at most %d: %s, want %s", c.wave, got, c.want)
+		}
+	}
+}
+
+func TestFewAnswersOfTheFormerReleaseProveLittle(t *testing.T) {
+	if Worse(Answered{200, 10}, Answered{20, 0}) || !Worse(Answered{200, 60}, Answered{20, 0}) {
+		t.Error("a rate of 5 % may be missed in 20 requests, and one of 30 % may not")
+	}
+}
+
+func TestNeedsAnswers(t *testing.T) {
+	for _, c := range []struct {
+		now, before Answered
+		waited      time.Duration
+		want        bool
+	}{
+		{Answered{}, Answered{}, 0, false},
+		{Answered{}, Answered{5, 0}, time.Second, true},
+		{Answered{5, 0}, Answered{5, 0}, usualWait, false},
+		{Answered{100, 0}, Answered{5, 0}, 0, false},
+		{Answered{3, 3}, Answered{5, 0}, usualWait, true},
+		{Answered{3, 3}, Answered{5, 0}, suspectWait, false},
+	} {
+		if got := NeedsAnswers(c.now, c.before, c.waited); got != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
