@@ -254,6 +254,11 @@ func (p *past) deploys(upgraded int) {
 	case r.Code != 0:
 		p.t.Errorf("a deploy, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
 	default:
+		project.Write("meshnode.yaml", "apps: [{ name: shop, script: server.js }, { name: mailer, script: version.js }]")
+		r := p.nodes[upgraded].Run("deploy", project.Dir)
+		if r.Code == 0 || !strings.Contains(r.Err, p.nodes[upgraded+1].Name) || !strings.Contains(r.Err, "upgrade") {
+			p.t.Errorf("a deploy of two apps, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
+		}
 		p.must(2, "delete", "shop")
 		for _, n := range p.nodes {
 			suite.Ready(p.t, n, pastWorkers, 20*time.Second)

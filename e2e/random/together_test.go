@@ -49,6 +49,7 @@ func TestFeaturesTogether(t *testing.T) {
 			random.Check(t, random.Draw(seed, longSequence), *tries)
 		}
 	default:
-		random.Check(t, random.Draw(1, shortSequence), 0)
+		projects := []random.Step{{Do: "deploy-project-broken", On: "shipped", By: "h2"}, {Do: "deploy-project", On: "shipped", By: "h3"}}
+		random.Check(t, append(projects, random.Draw(1, shortSequence)...), 0)
 	}
 }
