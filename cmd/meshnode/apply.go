@@ -9,6 +9,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/passwords"
+	"meshnode/node/project"
 	"meshnode/store/spec"
 )
 
@@ -76,7 +77,8 @@ func (f *changeFlags) apply(ctx context.Context, c *console, file *fileFlags, lo
 		}
 		have, err := existing(ctx, client, apps)
 		if err == nil {
-			err = errors.Join(refuseDeployed(apps, have), refuseElsewhere(apps, have, file.guessed()), remember(c, apps, have, ch.flags))
+			err = errors.Join(refuseDeployed(apps, have), project.RefuseElsewhere(apps, have, file.guessed()),
+				remember(c, apps, have, ch.flags))
 		}
 		if err != nil {
 			return err

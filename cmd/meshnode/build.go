@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"meshnode/node/project"
 	"meshnode/node/supervisor/tool"
 )
 
@@ -33,13 +34,13 @@ func (f *deployFlags) buildOf(ctx context.Context, c *console, file string) (bui
 }
 
 // carryOut makes the files of a project, once.
-func (f *deployFlags) carryOut(ctx context.Context, c *console, p *project, build string) error {
-	if build == "" || p.built {
+func (f *deployFlags) carryOut(ctx context.Context, c *console, p *project.Project, build string) error {
+	if build == "" || p.Built {
 		return nil
 	}
-	p.built = true
+	p.Built = true
 	c.say("%s", build)
-	code, err := tool.Run(ctx, []string{"sh", "-c", build}, p.root, c.environ, c.errs)
+	code, err := tool.Run(ctx, []string{"sh", "-c", build}, p.Root, c.environ, c.errs)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d; nothing was deployed", code)
 	}

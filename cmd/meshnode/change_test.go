@@ -294,9 +294,11 @@ func TestRefusalRemindsOfTheFiles(t *testing.T) {
 // An app that does not run is a failure, also where its file has not changed.
 func TestUnchangedAndBroken(t *testing.T) {
 	term, f := cluster(t, func(term *terminal) []spec.App { return []spec.App{apiApp(term)} })
-	f.progress = []api.Progress{{Done: true, Nodes: []api.NodeProgress{{Node: "a", Want: 2, State: api.StateFailed, Error: "exited with code 1"}}}}
+	f.progress = []api.Progress{{Done: true,
+		Nodes: []api.NodeProgress{{Node: "a", Want: 2, State: api.StateFailed, Error: "exited with code 1"}}}}
 	for _, verb := range []string{"apply", "start"} {
-		if code := term.run(t, verb+" eco.json -only api"); code != exitFailed || !strings.Contains(term.errs.String(), "api: does not run (a: exited with code 1)") {
+		if code := term.run(t, verb+" eco.json -only api"); code != exitFailed ||
+			!strings.Contains(term.errs.String(), "api: does not run (a: exited with code 1)") {
 			t.Errorf("%s: exit code %d\n%s%s", verb, code, term.out, term.errs)
 		}
 	}

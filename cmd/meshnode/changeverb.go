@@ -67,7 +67,7 @@ func projectApps(ctx context.Context, client *api.Client, word, only string) ([]
 		apps = append(apps, d.App)
 	}
 	slices.SortFunc(apps, func(a, b spec.App) int { return int(a.Created) - int(b.Created) })
-	return slices.CompactFunc(apps, func(a, b spec.App) bool { return a.Name == b.Name }), nil
+	return slices.CompactFunc(apps, isSameName), nil
 }
 
 func appsOfProject(status api.Status, project string) (names []string) {
@@ -94,6 +94,7 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 		if err != nil {
 			return &usageError{err: err}
 		}
+		warnOfReplaced(c, old, app)
 		c.pinToSharedFiles(&app, flags.Says("pinned") || old.Placement.Total == 1)
 		for node := range old.Placed {
 			if old.Placement.Pinned && len(app.Placement.Nodes) > 0 && !slices.Contains(app.Placement.Nodes, node) {

@@ -175,6 +175,11 @@ func (t *target) with(c *console, do func(client *api.Client) error) error {
 	return plainError(do(client))
 }
 
+func regular(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
+
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/appfile"
+	"meshnode/node/project"
 	"meshnode/store/spec"
 )
 
@@ -33,7 +35,8 @@ func deployVerb() verb {
 			"such as a migration runs in its place in the file, and if one app fails all go back. To go",
 			"back later, files included: meshnode rollback.",
 		},
-		examples: []string{"meshnode deploy", "meshnode deploy -n shop -i max server.js", "meshnode deploy -build 'npm ci && npm run build'", "meshnode deploy -canary 1",
+		examples: []string{"meshnode deploy", "meshnode deploy -n shop -i max server.js",
+			"meshnode deploy -build 'npm ci && npm run build'", "meshnode deploy -canary 1",
 			"meshnode deploy -stage staging", "meshnode deploy -dry-run"},
 		groups: deployGroups,
 		declare: func(fs *flag.FlagSet) action {
@@ -53,10 +56,11 @@ func deployVerb() verb {
 				return spec.ValidateShared(path)
 			})
 			fs.BoolVar(&f.dryRun, "dry-run", false, "build and compare, show what would change, and send nothing")
-			fs.Func("stage", "`name` deploy a copy beside the project, like staging, with its own apps, hosts and data", func(name string) error {
-				f.file.cluster.Stage = name
-				return appfile.ValidateStage(name)
-			})
+			fs.Func("stage", "`name` deploy a copy beside the project, like staging, with its own apps, hosts and data",
+				func(name string) error {
+					f.file.cluster.Stage = name
+					return appfile.ValidateStage(name)
+				})
 			return withPM2(fs, f.deploy)
 		},
 	}
@@ -99,37 +103,42 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		if err != nil {
 			return err
 		}
-		if err := warnOfApps(ctx, c, client, p.apps, appOrigin{fromFile: p.file != "", deployed: true}); err != nil {
+		if err := warnOfApps(ctx, c, client, p.Apps, appOrigin{fromFile: p.File != "", deployed: true}); err != nil {
 			return err
 		}
-		req, stage := api.DeployRequest{Project: p.name(), Canary: f.canary.servers, Share: f.canary.share}, f.file.cluster.Stage
-		for _, app := range p.apps {
-			c.warnOfStandalone(app)
-			old, known := p.have[app.Name]
+		req, stage := api.DeployRequest{Project: p.Name(), Canary: f.canary.servers, Share: f.canary.share}, f.file.cluster.Stage
+		needsNoPin := p.ShareWithSteps()
+		for _, app := range p.Apps {
+			p.WarnOfStandalone(app)
+			old, known := p.Have[app.Name]
 			made.Project = cmp.Or(old.Bundle.Project, req.Project)
-			now := f.wanted(old, known, inRelease(c.withPackages(app, p.root), p.root), made)
+			now := f.wanted(old, known, project.InRelease(p.WithPackages(app), p.Root), made)
 			for i, shared := range now.Bundle.SharedPaths {
-				now.Bundle.SharedPaths[i] = path.Join(p.within, shared)
+				now.Bundle.SharedPaths[i] = path.Join(p.Within, shared)
 			}
 			unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
-			c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
-				slices.Contains(spec.Overrides(now), spec.PinnedOverride))
-			sayUnshared(c, old, now)
-			if was, is := old.Process.Environment, now.Process.Environment; known && was != is {
-				c.say("warning: %s runs with -env %s, and this replaces it with -env %s; for a copy beside it: meshnode deploy -stage %[3]s",
-					app.Name, cmp.Or(was, appfile.NoEnv), cmp.Or(is, appfile.NoEnv))
+			if !needsNoPin[app.Name] {
+				c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
+					slices.Contains(spec.Overrides(now), spec.PinnedOverride))
 			}
+			sayUnshared(c, old, now)
+			warnOfReplaced(c, old, now)
 			if req.Apps = append(req.Apps, spec.InStage(now, stage)); stage != "" {
 				warnOfSameValues(ctx, c, client, now, stage)
 			}
 		}
-		if f.dryRun {
-			return f.showDryRun(ctx, c, client, req.Apps, p.have)
+		if p.File != "" && f.file.only == "" {
+			p.WarnOfLeftApps(ctx, client)
 		}
-		err = f.propose(ctx, c, client, req, change{done: running, same: "it runs on these files already; for new processes: meshnode reload",
-			before: p.have, do: putEach(req.Apps, p.have, api.StartRequest{Canary: req.Canary, Share: req.Share})})
-		if err != nil && p.uninstalled() {
-			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'", p.root)
+		if f.dryRun {
+			return f.showDryRun(ctx, c, client, req.Apps, p.Have)
+		}
+		err = f.propose(ctx, c, client, req,
+			change{done: running, same: "it runs on these files already; for new processes: meshnode reload",
+				before: p.Have, do: putEach(req.Apps, p.Have, api.StartRequest{Canary: req.Canary, Share: req.Share})})
+		if err != nil && p.LacksModules() {
+			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'",
+				p.Root)
 		}
 		return err
 	})
@@ -162,7 +171,7 @@ func (f *deployFlags) wanted(old spec.App, known bool, app spec.App, made spec.B
 	}
 	made.SharedPaths = app.Bundle.SharedPaths
 	app = settle(app, old, known, true)
-	if !usesFiles(app) {
+	if !project.UsesFiles(app) {
 		return app // a new release would reset its connections
 	}
 	app.Bundle = made
@@ -183,6 +192,23 @@ func (c *console) pinToSharedFiles(app *spec.App, decided bool) {
 	}
 }
 
+// warnOfReplaced says what a change does to an app's variables that is easily overlooked.
+func warnOfReplaced(c *console, old, app spec.App) {
+	switch was, is := old.Process.Environment, app.Process.Environment; {
+	case old.Name == "" || was == is:
+	case is == "":
+		c.say("warning: %s runs with -env %s, and this replaces it with -env %s", app.Name, was, appfile.NoEnv)
+	default:
+		c.say("warning: %s runs with -env %s, and this replaces it with -env %s; for a copy beside it: meshnode deploy -stage %[3]s",
+			app.Name, cmp.Or(was, appfile.NoEnv), is)
+	}
+	for _, name := range slices.Sorted(maps.Keys(old.Process.SecretEnv)) {
+		if _, plain := app.Env[name]; plain && app.Process.SecretEnv[name] == "" {
+			c.say("warning: %s is no secret any more in %s; to keep it one, give it with -secret-env", name, app.Name)
+		}
+	}
+}
+
 // sayUnshared says which data the next release does not see, though the one before did.
 func sayUnshared(c *console, old, app spec.App) {
 	for _, path := range old.Bundle.SharedPaths {
@@ -192,32 +218,24 @@ func sayUnshared(c *console, old, app spec.App) {
 	}
 }
 
-// inRelease is an app with the paths that it has in the folder of a release. What it prints stays from one release to the next.
-func inRelease(app spec.App, root string) spec.App {
-	for _, log := range []*string{&app.Logs.Out, &app.Logs.Err, &app.Logs.Both} {
-		*log = spec.MovePaths(*log, root, spec.InShared)
-	}
-	return app.Moved(root, spec.InRelease)
-}
-
 // rememberOwn is remember with the flags that only deploy has: without them data would be out of sight, or an old build be deployed.
-func (f *deployFlags) rememberOwn(ctx context.Context, c *console, client *api.Client, p *project) (err error) {
-	for _, app := range p.apps {
-		old := p.have[app.Name]
+func (f *deployFlags) rememberOwn(ctx context.Context, c *console, client *api.Client, p *project.Project) (err error) {
+	for _, app := range p.Apps {
+		old := p.Have[app.Name]
 		// The first release that could deploy noted neither its flags nor the project's origin.
-		if typed := appfile.UnrecordedFlags(old, app, p.within); len(typed) > 0 {
+		if typed := appfile.UnrecordedFlags(old, app, p.Within); len(typed) > 0 {
 			if d, err := client.Describe(ctx, app.Name); err != nil || d.From == "" {
 				c.say("%s keeps -%s, which the file does not say; an empty value resets a flag", app.Name, strings.Join(typed, " -"))
 				old.Process.Typed = typed
-				p.have[app.Name] = old
+				p.Have[app.Name] = old
 			}
 		}
 	}
-	if err := remember(c, p.apps, p.have, f.app); err != nil {
+	if err := remember(c, p.Apps, p.Have, f.app); err != nil {
 		return err
 	}
-	for i := range p.apps {
-		app := &p.apps[i]
+	for i := range p.Apps {
+		app := &p.Apps[i]
 		if *app, err = f.app.Override(*app, c.environ, true); err != nil {
 			return &usageError{err: err}
 		}

@@ -172,13 +172,8 @@ func specTable(a spec.App, s api.AppStatus) string {
 	} else {
 		row("workers per node", workersText(a.Workers))
 	}
-	listen := slices.Clone(a.Listen)
-	for _, addr := range a.Learned {
-		if !slices.Contains(listen, addr) {
-			listen = append(listen, addr)
-		}
-	}
-	row("client addresses", listOrDash(listen))
+	learned := slices.DeleteFunc(slices.Clone(a.Learned), func(addr string) bool { return slices.Contains(a.Listen, addr) })
+	row("client addresses", listOrDash(slices.Concat(a.Listen, learned)))
 	row("variables", listOrDash(slices.Sorted(maps.Keys(a.Env))))
 	if len(a.Process.SecretEnv) > 0 {
 		row("secret variables", listOrDash(slices.Sorted(maps.Keys(a.Process.SecretEnv))))

@@ -14,11 +14,12 @@
 //
 // Files in reading order: main.go, console.go (what a verb may touch, errors and exit codes), verbs.go (the table and the dispatch), help.go,
 // flaggroups.go, pm2flags.go, manpage.go, node.go (the foreground node), run_node.go (the only file that knows package node), connect.go (finding the
-// node), reach.go and contexts.go (finding a cluster elsewhere), names.go (which apps are meant), change.go and wait.go (changing verbs), report.go,
+// node), reach.go and contexts.go (finding a cluster elsewhere), names.go (which apps are meant), change.go and wait.go (changing verbs),
+// report.go,
 // steady.go, waitfiles.go and doors.go (when they are done), put.go, follow.go, progress.go and stage.go (deployments),
 // start.go (from words to an app), files.go, apply.go,
-// plan.go and restoring.go (from files to apps), origin.go, look.go and placement.go (checks before a change), project.go, manifest.go, workspace.go,
-// plugandplay.go, build.go and upload.go (what deploy sends), grid.go, table.go, box.go and human.go (how it looks), columns.go, mixed.go, addresses.go
+// plan.go and restoring.go (from files to apps), look.go and placement.go (checks before a change), project.go,
+// build.go and upload.go (what deploy sends), grid.go, table.go, box.go and human.go (how it looks), columns.go, mixed.go, addresses.go
 // and explaintext.go (parts of the output), unit.go and unitread.go (the service), pm2words.go (words that only say where to look), and one file per
 // verb.
 package main

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"meshnode/node/api"
+	"meshnode/node/project"
 	"meshnode/store/spec"
 )
 
@@ -19,7 +20,7 @@ func TestDeployFindsItsAppAmongMany(t *testing.T) {
 	for i := range spec.MaxApps {
 		app := spec.App{Name: fmt.Sprint("app", i)}
 		if i == 900 {
-			app.Bundle.Name = originOf(c.dir)
+			app.Bundle.Name = project.Origin(c.dir)
 		} else if i%2 == 0 {
 			app.Bundle.Name = "/elsewhere"
 		}

@@ -58,8 +58,12 @@ func urgentFirstIf(crowded bool, items []api.DeploymentItem) []api.DeploymentIte
 }
 
 func beginText(item api.DeploymentItem) string {
-	if item.Step {
-		return "the apps behind it in the file wait until it has ended; if it is no step but stays, leave autorestart: false out"
+	const waiting = "the apps behind it in the file wait until it has ended"
+	switch {
+	case item.Step && item.Release == 1:
+		return waiting + "; if it is no step but stays, leave autorestart: false out"
+	case item.Step:
+		return waiting
 	}
 	return fmt.Sprintf("rolling out release %d", item.Release)
 }

@@ -9,7 +9,8 @@ import (
 
 func reloadVerb() verb {
 	return verb{
-		name: "reload", aliases: []string{"startOrReload", "startOrGracefulReload", "gracefulReload"}, args: "<app|namespace|/regex/|file>...|all", brief: "replace an app's workers in waves, without losing a connection",
+		name: "reload", aliases: []string{"startOrReload", "startOrGracefulReload", "gracefulReload"},
+		args: "<app|namespace|/regex/|file>...|all", brief: "replace an app's workers in waves, without losing a connection",
 		more: []string{
 			"One worker proves the release, then more change at a time (see -wave). A worker is taken out of",
 			"the routing before it is told to stop. If a new one does not get ready, on whichever server,",

@@ -66,7 +66,8 @@ func rollbackVerb() verb {
 type projectChoice struct{ byFile, force bool }
 
 // rollBackProject takes back the project of that name, or that of an app in a file. whole is false if a single app is meant.
-func rollBackProject(ctx context.Context, c *console, client *api.Client, name string, how projectChoice) (_ api.Change, whole bool, _ error) {
+func rollBackProject(ctx context.Context, c *console, client *api.Client, name string, how projectChoice) (_ api.Change, whole bool,
+	_ error) {
 	status, err := client.Status(ctx)
 	if err != nil {
 		return api.Change{}, true, err
@@ -78,7 +79,8 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 	if how.byFile && own != "" {
 		name = own
 	}
-	apps, open := appsOfProject(status, name), slices.ContainsFunc(status.Deployments, func(d api.Deployment) bool { return d.Project == name })
+	apps, open := appsOfProject(status, name),
+		slices.ContainsFunc(status.Deployments, func(d api.Deployment) bool { return d.Project == name })
 	if !open && (len(apps) == 0 || len(apps) == 1 && apps[0] == name && !how.force) {
 		if len(appsOfProject(status, own)) > 1 && len(status.Deployments) == 0 {
 			c.say("only %s goes back; for all apps of its project: meshnode rollback %s", name, api.Word(own))

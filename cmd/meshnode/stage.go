@@ -43,7 +43,8 @@ func stagedCopy(c *console, original spec.App, stage string) (spec.App, error) {
 		return app, usagef("the passwords of %s cannot be copied; describe it in an app file: meshnode init", original.Name)
 	}
 	if names := slices.Sorted(maps.Keys(app.Process.SecretEnv)); len(names) > 0 {
-		c.say("%s does not get the secrets of %s (%s); give it its own with -secret-env", app.Name, original.Name, strings.Join(names, ", "))
+		c.say("%s does not get the secrets of %s (%s); give it its own with -secret-env", app.Name, original.Name,
+			strings.Join(names, ", "))
 	}
 	app.Process.SecretEnv, app.Standing = nil, spec.Standing{}
 	return app, err

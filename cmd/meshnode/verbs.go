@@ -40,7 +40,8 @@ type input struct {
 func verbs() []verb {
 	return []verb{
 		runVerb(), startVerb(), deployVerb(), serveVerb(), listVerb(), statusVerb(), doctorVerb(), describeVerb(), explainVerb(), logsVerb(), flushVerb(), reloadLogsVerb(), reloadVerb(), restartVerb(),
-		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), envVerb(), pidVerb(), signalVerb(), resetVerb(),
+		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), envVerb(), pidVerb(),
+		signalVerb(), resetVerb(),
 		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(), tokenVerb(), keyVerb(), certVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
 		keygenVerb(), completionVerb(), versionVerb(), helpVerb(), killVerb(), jlistVerb(), saveVerb(), resurrectVerb(),
 	}

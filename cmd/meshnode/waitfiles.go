@@ -19,11 +19,13 @@ func (w *waiter) showFiles(p api.Progress) {
 		}
 		if unfit := strings.Join(n.Files.Unfit, "; "); unfit != "" && w.shown["unfit"] != unfit {
 			w.shown["unfit"] = unfit
-			w.console.say("warning: modules of %s do not run on %s: %s. If the app needs them, install them on such a server, or with -build 'npm ci'", p.App, n.Node, unfit)
+			w.console.say("warning: modules of %s do not run on %s: %s. If the app needs them, install them on such a server, "+
+				"or with -build 'npm ci'", p.App, n.Node, unfit)
 		}
 		if lost := strings.Join(n.Files.Lost, ", "); lost != "" && w.shown["lost"] == "" {
 			w.shown["lost"] = lost
-			w.console.say("warning: %s has written into its folder on %s, and the new release has none of it: %s. What is to stay belongs into shared_paths; rollback brings it back", p.App, n.Node, lost)
+			w.console.say("warning: %s has written into its folder on %s, and the new release has none of it: "+
+				"%s. What is to stay belongs into shared_paths; rollback brings it back", p.App, n.Node, lost)
 		}
 	}
 }

@@ -109,6 +109,8 @@ var table = map[string][]uses{
 		{"node/api", "talks to the running node"},
 		{"node/appfile", "reads the files that describe apps; what runs a script"},
 		{"node/bundle", "packs what is deployed"},
+		{"node/plaintext", "certificates as editors save them"},
+		{"node/project", "reads the folder that is deployed"},
 		{"node/passwords", "compares an app as the node stores it"},
 		{"node/secretfile", "which files an app file has its secrets from"},
 		{"node/certs", "reads the files of a certificate"},
@@ -116,7 +118,6 @@ var table = map[string][]uses{
 		{"node/control", "reads the snapshots that it writes"},
 		{"node/doctor", "looks at a server on which no node runs"},
 		{"node/importer", "reads configurations of other servers"},
-		{"node/plaintext", "package.json as editors save it"},
 		{"node/join", "makes keys, and finds the way to another server's node"},
 		{"node/reconcile", "shows which servers would run what"},
 		{"node/supervisor/keeper", "forks the node on the main thread, which only main can give"},
@@ -413,6 +414,13 @@ var table = map[string][]uses{
 		{"node/supervisor/tool", "runs the Node.js that evaluates a file"},
 		{"golang.org/x/net/idna", "names of hosts in other scripts"},
 	},
+	"node/project": {
+		{"node/api", "asks what was deployed from a folder, and uploads files"},
+		{"node/appfile", "whether a path lies in a folder"},
+		{"node/bundle", "the chunks of an upload"},
+		{"node/plaintext", "package.json as editors save it"},
+		{"store/spec", "the apps of a project"},
+	},
 	"node/importer": {
 		{"store/spec", "whether an app may hold what was found"},
 		{"golang.org/x/net/idna", "names of sites in other scripts"},
@@ -563,50 +571,6 @@ var table = map[string][]uses{
 	"e2e/demo/goapp":      nil, // its app where there is no Node.js
 	"e2e/apps/program":    nil, // stands for any server that is no Node.js
 	"e2e/apps/witness":    nil, // the same, which says of itself what the random test asks for
-}
-
-// anySuite stands in testTable for each folder that has a suite_test.go. Such a folder needs no row in table.
-const anySuite = "e2e/*"
-
-// testTable says what tests may import beyond their room's own rows. "" stands for every room.
-var testTable = map[string][]uses{
-	"": {
-		{goCmp, "readable differences"},
-		{goleak, "no goroutine left behind"},
-		{hclog, "a quiet logger to hand in"},
-		{armon, "a metrics instance to hand in"},
-		{sysUnix, "looks at sockets and processes from the kernel's side"},
-	},
-	"balancer/proxy": {{"node/supervisor/nodeipc", "a real Node.js worker"}},
-	"mesh":           {{"mesh/meshtest", "a network that can lose and part"}},
-	"store":          {{"github.com/anishathalye/porcupine", "whether a history could have happened one after the other"}},
-	"store/raftlog":  {{armon, handedMetrics}},
-	"node":           {{"node/cluster/clustertest", clusterOfOne}, {"store/fsm", "builds commands"}},
-	"node/workers":   {{"node/cluster/clustertest", clusterOfOne}},
-	"node/join":      {{"node/cluster/clustertest", clusterOfOne}},
-	"node/certs":     {{"node/cluster/clustertest", clusterOfOne}, {"mesh", "members"}, {"mesh/mux", "makes a cluster key"}},
-	"node/control":   {{"node/cluster/clustertest", clusterOfOne}},
-	"node/dataplane": {{"node/cluster/clustertest", clusterOfOne}},
-	"node/importer":  {{"node/appfile", "reads what comes out"}},
-	"node/doctor":    {{"node/supervisor/cgroup", "why limits cannot be kept"}},
-	"e2e/smoke":      {{"e2e/lab", "hosts, nodes and clients"}},
-	anySuite: {
-		{"e2e/suite", "what suites share"},
-		{"e2e/project", "several apps and a migration"},
-		{"e2e/traffic", "requests and load"},
-		{"e2e/fixture", "scripts, app files and programs"},
-		{"golang.org/x/net/dns/dnsmessage", "plays a name server"},
-		{"golang.org/x/net/http2", "floods of frames, and WebSockets on streams"},
-		{"golang.org/x/net/http2/hpack", "tests write the metadata of calls"},
-		{"node/api", "reads what the control API answers, with its own types"},
-		{"mesh/mux", "plays a server that lies, with a certificate that is in order"},
-		{raft, "says what such a server says"},
-		{"e2e/lab", "hosts, nodes, clients and faults"},
-		{"node/appfile", "which options hold a path"},
-		{"e2e/lab/wire", "rules of bad cables"},
-		{"e2e/bench/load", "requests that are sent once and followed one by one"},
-		{"github.com/prometheus/client_golang/prometheus/testutil/promlint", "the rules for names of metrics"},
-	},
 }
 
 // maybe are rooms that need not exist.

@@ -54,10 +54,11 @@ func block(t *testing.T, page, name, text string) {
 
 // printed says what -json of the verbs prints, by the file of cmd/meshnode in which it does.
 var printed = map[string]string{
-	"admit.go":      "`admit`: list of api.Admission; `admit <code>`: api.Admission",
-	"audit.go":      "`audit`: api.Audit",
-	"cert.go":       "`cert import`, `cert delete`: api.Certificate; `cert list`: list of api.Certificate",
-	"report.go":     "`start`, `deploy`, `change`, `promote`, `apply`, `reload`, `restart`, `scale`, `stop`, `delete`, `rollback`, `snapshot restore`: list of main.outcome",
+	"admit.go": "`admit`: list of api.Admission; `admit <code>`: api.Admission",
+	"audit.go": "`audit`: api.Audit",
+	"cert.go":  "`cert import`, `cert delete`: api.Certificate; `cert list`: list of api.Certificate",
+	"report.go": "`start`, `deploy`, `change`, `promote`, `apply`, `reload`, `restart`, `scale`, " +
+		"`stop`, `delete`, `rollback`, `snapshot restore`: list of main.outcome",
 	"context.go":    "`context add`: main.keptContext; `context list`: list of main.keptContext; `context use`: object with `in_use`; `context delete`: object with `deleted`",
 	"describe.go":   "`describe`: list of api.Description",
 	"doctor.go":     "`doctor`: api.Diagnosis",

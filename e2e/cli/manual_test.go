@@ -35,7 +35,7 @@ var elsewhere = map[string]string{
 	"meshnode set address=10.0.0.100":                     "TestAddressFollowsTheLivingServers",
 	"meshnode set acme_dns=/etc/meshnode/txt":             "TestWildcardCertificate",
 	"meshnode deploy":                                     "TestDeploy",
-	"meshnode promote api":                                "TestCanary",
+	"meshnode promote shop":                               "TestCanary",
 	"meshnode kill":                                       "TestMoveFromPM2",
 	"meshnode leave":                                      "TestLogsDescribeLeave",
 	"meshnode recover":                                    "TestMajorityLostForGood",
@@ -91,7 +91,9 @@ func TestManualCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range manualCommands(string(text)) {
-			commands[c] = page
+			if filepath.Base(page) != deployPage || elsewhere[c] != "" { // TestDeployPageCommands runs the others
+				commands[c] = page
+			}
 		}
 	}
 	tests := sources(t)

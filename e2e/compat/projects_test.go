@@ -23,7 +23,8 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 			n.Program = old
 			n.Restart()
 			n.Voters(30*time.Second, 1, 1)
-			p := project.New(t, l, n, project.Migration, "name: shop, script: server.js", "name: api, script: server.js, env: { PORT: 3001 }")
+			p := project.New(t, l, n, project.Migration, "name: shop, script: server.js",
+				"name: api, script: server.js, env: { PORT: 3001 }")
 			byOld := func(args ...string) {
 				t.Helper()
 				if r := n.RunBy(old, args...); r.Code != 0 {
@@ -48,7 +49,9 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 
 			p.Write("VERSION", "3")
 			byOld("deploy", "-shared", "uploads", p.Dir)
-			byOld("snapshot", "save", filepath.Join(t.TempDir(), "backup"))
+			if commit != fixture.Releases()[1] { // that one cannot read the numbers of releases in a snapshot
+				byOld("snapshot", "save", filepath.Join(t.TempDir(), "backup"))
+			}
 			p.ExpectAnswer(3001, "/", "3")
 			p.ExpectAnswer(3000, "/uploads", "[photo]")
 		})

@@ -2,8 +2,10 @@ package deploys
 
 import (
 	"os"
+	"slices"
 	"testing"
 
+	"meshnode/e2e/lab"
 	"meshnode/e2e/project"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
@@ -76,4 +78,35 @@ func TestTwoSitesListenOnOnePort(t *testing.T) {
 	}
 	p.Apps("name: plain, script: server.js")
 	project.ExpectText(t, p.Deploy(1), "port 3000 is held by the app shop")
+}
+
+func TestStepChangesTheFilesOfItsApp(t *testing.T) {
+	const app = "name: shop, script: server.js, total: 1, shared_paths: [uploads]"
+	p, nodes := newProject(t, 3, project.Migration, app)
+	p.Write("migrate.sh", "mkdir -p uploads && touch uploads/v$(cat VERSION)")
+	p.Release("1", 0, "-settle", "0")
+	awaitAnswer(p, 3000, "1")
+	p.ExpectAnswer(3000, "/uploads", "[v1]")
+	project.ExpectText(t, p.Deploy(0), "migrate: unchanged")
+
+	workers, err := p.N.Workers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name != workers[0].Node })
+	p.Apps(project.Migration+", on: { node: "+nodes[other].Name+" }", app)
+	p.Release("2", 0)
+	p.Apps(project.Migration, app)
+	p.Release("3", 0)
+	p.ExpectAnswer(3000, "/uploads", "[v1,v3]")
+}
+
+func TestDeployNamesWhatItLeavesBehind(t *testing.T) {
+	const site = shopApp + ", hosts: [shop.test], tls: off"
+	p, _ := newProject(t, 1, site, mailerApp)
+	p.Release("1", 0, "-settle", "0", "-secret-env", "GREETING=!")
+	p.Apps(site)
+	project.ExpectText(t, p.Release("2", 0), "mailer is not in the file any more", "meshnode delete mailer")
+	project.ExpectText(t, p.Deploy(2, "-stage", "qa", "-host", "shop.test"), "shop has the host shop.test")
+	project.ExpectText(t, p.N.Must("change", "shop", "-env", "GREETING=?"), "GREETING is no secret any more")
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,7 +121,7 @@ func (s *Server) begin(route Route, r *http.Request) *draft {
 	if part, open := strings.CutPrefix(route.word, "{"); open {
 		rec.entry.What = clip(r.PathValue(strings.TrimSuffix(part, "}")))
 	}
-	rec.about(r.PathValue("app"))
+	rec.about(cmp.Or(r.PathValue("app"), r.PathValue("project")))
 	if word, ok := strings.CutPrefix(route.word, ifRefused); ok {
 		rec.entry.What, rec.step = word, true
 		rec.about(r.Header.Get(appsHeader))

@@ -68,6 +68,7 @@ func (f *fake) operators() []Route {
 	return []Route{
 		by(f, OpStatus, f.status), by(f, OpApps, Apps{}), by(f, OpData, []Warning{}), by(f, OpWorkers, f.workers), by(f, OpDescribe, f.description), by(f, OpProgress, f.progress), by(f, OpExplain, Explanation{App: "api"}),
 		by(f, OpReleases, []Release{{Release: 3, State: ReleaseServing}}), OpLogs.By(f.logs), by(f, OpStart, changed()), by(f, OpReload, changed()), by(f, OpScale, changed()),
+		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
 		by(f, OpStop, changed()), by(f, OpDelete, changed()), by(f, OpRollback, changed()), by(f, OpTend, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpKept, KeptAnswer{[]string{"TOKEN"}}),
 		RefusalRoute(),
 		by(f, OpPromote, changed()), by(f, OpLook, []Look{{Node: "a"}}), by(f, OpMissingChunks, ChunkNames{Names: []string{"00"}}), by(f, OpKeepChunks, None{}),

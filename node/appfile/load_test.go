@@ -29,7 +29,8 @@ func TestMistakes(t *testing.T) {
 		{"f.json", `{"apps": [{"script": "server.js", "health": {"pth": "/"}, "limits": 3, "log_rotate": {"keep": 0}}]}`,
 			"f.json:1: app number 1: health.pth: there is no such key; did you mean path?\n" +
 				"f.json:1: app number 1: limits: must be an object, and not a number\nf.json:1: app number 1: log_rotate.keep: must be more than 0"},
-		{"g.json", `{"apps": [{"script": "server.js", "rollout": {"x": 1}}]}`, "g.json:1: app number 1: rollout.x: there is no such key; there are order, watch, wave"},
+		{"g.json", `{"apps": [{"script": "server.js", "rollout": {"x": 1}}]}`,
+			"g.json:1: app number 1: rollout.x: there is no such key; there are order, watch, wave"},
 		{"h.json", `{"apps": [{"script": "server.js"}, {"script": "server.js"}]}`, "h.json:1: app server: there are two apps of that name"},
 		{"j.json", `{"apps": [{"script": "server.js", "name": "-a"}]}`, "j.json:1: app -a: name: \"-a\" begins with a dash, as flags do"},
 		{"meshnode.yaml", `{"apps": [{"script": "server.js", "__proto__": {}}]}`, "meshnode.yaml:1: app number 1: __proto__: there is no such key"},

@@ -88,6 +88,7 @@ func withoutOwnPorts(app spec.App) spec.App {
 			app = spec.WithSetting(app, spec.VariableOverride+"PORT", spec.App{Env: map[string]string{"PORT": port}})
 		}
 	}
-	app.Listen, app.Clients.ProxyProtocol = nil, slices.DeleteFunc(app.Clients.ProxyProtocol, func(a string) bool { return a != spec.AllAddresses })
+	app.Listen, app.Clients.ProxyProtocol = nil,
+		slices.DeleteFunc(app.Clients.ProxyProtocol, func(a string) bool { return a != spec.AllAddresses })
 	return app
 }

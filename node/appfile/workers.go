@@ -88,8 +88,9 @@ func rolloutOptions(c *choices) []Option {
 			set: into(oneOf(orders, dashed), among(orders), &c.app.Order)},
 		{Keys: "watch", Flags: "watch-time", Usage: "`time` how long a worker of a new release must stay up before it takes its place (default 1s, 0 for not at all)",
 			set: same(orNever, &c.app.Timeouts.Watch)},
-		{Keys: "wave", Flags: "wave", Usage: "`n` the most workers that are replaced at a time in the cluster, or a share of them (default 50%)",
-			set: same(readWave, &c.app.Wave)},
+		{Keys: "wave", Flags: "wave",
+			Usage: "`n` the most workers that are replaced at a time in the cluster, or a share of them (default 50%)",
+			set:   same(readWave, &c.app.Wave)},
 	}
 }
 

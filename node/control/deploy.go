@@ -39,7 +39,7 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 		}
 		w := deployment.Wanted{Renew: slices.Contains(in.Renew, app.Name)}
 		if w.App, err = c.prepare(ctx, app, checked); err == nil {
-			err = c.fits(w.App, all)
+			err = cmp.Or(c.fits(w.App, all), checkStageHosts(w.App, state))
 		}
 		if err != nil && (project != "" || api.CodeOf(err) != api.CodeInvalid) {
 			return api.Deployment{}, err
@@ -51,6 +51,21 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 	out, err := c.propose(ctx, r, state, all)
 	out.Notes = notes
 	return out, err
+}
+
+// checkStageHosts refuses a stage that would wait for the requests of another site, and take them when that one stops.
+func checkStageHosts(app spec.App, state *spec.Cluster) error {
+	if !spec.IsStaged(app) {
+		return nil
+	}
+	for _, other := range state.Apps.All() {
+		i := slices.IndexFunc(app.Web.Hosts, func(host string) bool { return slices.Contains(other.Web.Hosts, host) })
+		if i >= 0 && !spec.IsStaged(other) && slices.Equal(other.Web.Paths, app.Web.Paths) {
+			return api.Errorf(api.CodeConflict, "give "+app.Name+" another one with -host", "%s has the host %s", other.Name,
+				app.Web.Hosts[i])
+		}
+	}
+	return nil
 }
 
 // reportsForDeployment asks all servers about some apps. It refuses if a server could not read a deployment.
@@ -88,8 +103,9 @@ func projectOf(in api.DeployRequest, state *spec.Cluster, all map[string]api.Loc
 			if other, shared := owner[path]; !shared && !old.Bundle.IsZero() {
 				owner[path] = old
 			} else if !old.Bundle.IsZero() && other.Bundle.Project != old.Bundle.Project {
-				notes = append(notes, fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and shared/%s",
-					other.Name, old.Name, path, other.Bundle.Project, old.Bundle.Project))
+				notes = append(notes,
+					fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and shared/%s",
+						other.Name, old.Name, path, other.Bundle.Project, old.Bundle.Project))
 			}
 		}
 	}

@@ -55,8 +55,9 @@ func describeDeployment(d spec.Deployment, state *spec.Cluster) api.Deployment {
 	out := api.Deployment{ID: d.ID, Project: d.Project, State: string(d.State), Atomic: d.Atomic()}
 	held := d.Open() && d.Hold > 0
 	for _, item := range d.Items {
-		out.Apps = append(out.Apps, api.DeploymentItem{App: item.App, Step: item.Role.Runs(), State: string(item.State), Release: item.Release,
-			Index: item.Index, Why: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail})
+		out.Apps = append(out.Apps,
+			api.DeploymentItem{App: item.App, Step: item.Role.Runs(), State: string(item.State), Release: item.Release,
+				Index: item.Index, Why: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail})
 		held = held && (item.State.Final() || item.Deferred || state.Apps.Named(item.App).Rollout.Held())
 	}
 	if held {

@@ -36,8 +36,9 @@ func (e *Exits) Add(x supervisor.Exit) {
 	if len(e.last) == exitsKept {
 		e.last = append(e.last[:0], e.last[1:]...)
 	}
-	e.last = append(e.last, exit{api.Exit{Time: time.Now().UTC(), App: x.App, Worker: strconv.Itoa(x.Slot), Release: x.Release, Code: x.Code,
-		Signal: x.Signal, Reason: x.Reason, Failed: x.Failed}, x.AppID})
+	e.last = append(e.last,
+		exit{api.Exit{Time: time.Now().UTC(), App: x.App, Worker: strconv.Itoa(x.Slot), Release: x.Release, Code: x.Code,
+			Signal: x.Signal, Reason: x.Reason, Failed: x.Failed}, x.AppID})
 }
 
 // list returns them, newest first, as ends on the given node. It leaves out those of a deleted app whose name is in use again.

@@ -177,7 +177,8 @@ func TestCanaryRunsTheStepAndDefersSingleApps(t *testing.T) {
 	for range 50 {
 		c.round(0)
 	}
-	if got := c.versions(); got != "api=2 bot=1 migrate=2 web=2 worker=2" || !c.state().Apps.Named("web").Rollout.Held() || c.runsOf(2) != 1 {
+	if got := c.versions(); got != "api=2 bot=1 migrate=2 web=2 worker=2" || !c.state().Apps.Named("web").Rollout.Held() ||
+		c.runsOf(2) != 1 {
 		t.Fatalf("%s; the steps have ended %v", got, c.ended)
 	}
 	if open, _ := c.state().Deployment(id); !Repeats(r, open, c.state()) || Repeats(wanting(project(3, 1)), open, c.state()) {
@@ -207,7 +208,8 @@ func TestOperatorsDuringADeployment(t *testing.T) {
 		c.round(0)
 	}
 	before := c.state()
-	if snapshot := before.WithoutDeployments(); snapshot.Apps.Named("web").Release != 1 || spec.UsesDeployments(snapshot.Apps.Named("migrate")) {
+	if snapshot := before.WithoutDeployments(); snapshot.Apps.Named("web").Release != 1 ||
+		spec.UsesDeployments(snapshot.Apps.Named("migrate")) {
 		t.Errorf("a snapshot has %+v", snapshot.Apps)
 	}
 	if err := c.apply(fsm.Command{Delete: &fsm.Delete{Name: "bot"}}); err != nil {
@@ -263,7 +265,8 @@ func TestOrderOfApps(t *testing.T) {
 		"no app passes a step":          {[]spec.Item{step(running), waiting}, 2, ready, false},
 		"a held canary holds no one up": {[]spec.Item{running, step(waiting)}, 1, held, true},
 	} {
-		if _, begins := nextToBegin(spec.Deployment{Items: c.items, Parallel: c.parallel}, map[string]passage{"a": c.first}); begins != c.begins {
+		if _, begins := nextToBegin(spec.Deployment{Items: c.items, Parallel: c.parallel},
+			map[string]passage{"a": c.first}); begins != c.begins {
 			t.Errorf("%s: begins %v", name, begins)
 		}
 	}

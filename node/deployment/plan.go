@@ -97,7 +97,8 @@ func nextToBegin(d spec.Deployment, passed map[string]passage) (spec.Item, bool)
 		switch {
 		case item.State.Final(), item.State == spec.Waiting && item.Deferred && d.Hold > 0, passed[item.App] == held:
 		case item.State == spec.Waiting:
-			blocked := barrier || unfinished >= d.Parallel || item.Role.Runs() && unfinished > 0 || (exclusive || item.Exclusive) && unready > 0
+			blocked := barrier || unfinished >= d.Parallel || item.Role.Runs() && unfinished > 0 || (exclusive || item.Exclusive) &&
+				unready > 0
 			return item, !blocked
 		default:
 			unfinished++

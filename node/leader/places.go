@@ -111,7 +111,7 @@ func (p *placer) places(ctx context.Context, app spec.App, busy map[string]int) 
 		p.all, p.asked = p.l.o.All(ctx, api.Scope{Brief: true}), time.Now()
 	}
 	all := p.all
-	placed = reconcile.Spread(rule.Total, app.Placed, p.hosts(app, busy, all))
+	placed = reconcile.Spread(rule.Total, app.Placed, withSharedFiles(p.hosts(app, busy, all), app, p.store.State()))
 	if !rule.Single() || maps.Equal(placed, app.Placed) {
 		return placed, true
 	}
@@ -121,6 +121,22 @@ func (p *placer) places(ctx context.Context, app spec.App, busy map[string]int) 
 		}
 	}
 	return placed, p.endedEverywhere(app, all)
+}
+
+// withSharedFiles narrows the hosts of a new pinned app to the server of another one with the same shared files, if that is among them.
+func withSharedFiles(hosts []reconcile.Host, app spec.App, c *spec.Cluster) []reconcile.Host {
+	if len(app.Placed) > 0 || !app.Placement.Pinned || !app.Placement.Single() {
+		return hosts
+	}
+	for _, other := range c.Apps.All() {
+		if !other.Placement.Single() || other.Bundle.Project != app.Bundle.Project || !spec.HaveSharedPath(app, other) {
+			continue
+		}
+		if i := slices.IndexFunc(hosts, func(h reconcile.Host) bool { return other.Placed[h.Name] > 0 }); i >= 0 {
+			return hosts[i : i+1]
+		}
+	}
+	return hosts
 }
 
 // endedEverywhere reports whether no server has a worker of the app that is to run once.

@@ -68,7 +68,8 @@ func TestNext(t *testing.T) {
 
 // TestHeldRollout goes no further than it may until it is promoted, and is refused all the same where it fails.
 func TestHeldRollout(t *testing.T) {
-	r := Rolling{Turns: []string{"b"}, Peers: []Peer{{Name: "a", Wave: 1}, {Name: "b", Done: true}, {Name: "c", Wave: 1}}, Leader: "a", Hold: 1}
+	r := Rolling{Turns: []string{"b"}, Peers: []Peer{{Name: "a", Wave: 1}, {Name: "b", Done: true}, {Name: "c", Wave: 1}}, Leader: "a",
+		Hold: 1}
 	if move, _, _ := Next(r); move != Wait {
 		t.Errorf("held: %d", move)
 	}

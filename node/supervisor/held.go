@@ -117,7 +117,7 @@ func (s *Supervisor) Holder(port int) (who, remedy string) {
 			if app, ok := s.o.Owner(port); ok && app == "" {
 				h.who, h.remedy = "the sites of all apps", "have the program listen on the port in its variable PORT, and give the app its hosts"
 			} else if ok {
-				h.who, h.remedy = "the app "+app, "stop that one, or give one of the two another port"
+				h.who, h.remedy = "the app "+app, "give one of the two another port, or give each its hosts"
 			}
 		}
 		h.at = now

@@ -43,7 +43,8 @@ func (w *Workers) wantOf(c *spec.Cluster, app spec.App) reconcile.Want {
 	trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
 	app, _ = c.For(app, w.cluster.Node)
 	workers := w.Wanted(app)
-	return reconcile.Want{App: app.Name, Workers: workers, Wave: app.WaveSize(workers), Release: app.Release, Stopped: app.Stopped, Trial: trial}
+	return reconcile.Want{App: app.Name, Workers: workers, Wave: app.WaveSize(workers), Release: app.Release, Stopped: app.Stopped,
+		Trial: trial}
 }
 
 func (w *Workers) slotsOf(app string) (have []reconcile.Have) {

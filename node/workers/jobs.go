@@ -92,7 +92,8 @@ func (w *Workers) noteRuns(ctx context.Context) {
 	}
 	for _, s := range slots {
 		app := c.Apps.Named(s.App)
-		if s.StartedAt.IsZero() && w.former.hasRun(app) {
+		adopted := HasRun(s) && !s.Asleep && !app.Job() && s.Release == app.Release // it has ended under the former process
+		if s.StartedAt.IsZero() && (adopted || w.former.hasRun(app)) {
 			s.StartedAt = time.Unix(max(app.Since, 1), 0)
 		}
 		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {

@@ -77,3 +77,8 @@ func (a App) SameSettings(b App) bool {
 func UsesDeployments(a App) bool {
 	return a.Project != "" || !a.Step.IsZero() || a.Wave != Wave{}
 }
+
+// HaveSharedPath reports whether two apps name the same shared path.
+func HaveSharedPath(a, b App) bool {
+	return slices.ContainsFunc(a.Bundle.SharedPaths, func(path string) bool { return slices.Contains(b.Bundle.SharedPaths, path) })
+}

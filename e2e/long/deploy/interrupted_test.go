@@ -43,7 +43,8 @@ func TestInterruptedDeploys(t *testing.T) {
 	psql, l := startPostgres(t), lab.New(t, 3)
 	nodes, apps := l.Cluster(), []string{project.Migration}
 	for i, count := range []string{"instances: 2", "instances: 1", "total: 2", "total: 1"} {
-		apps = append(apps, fmt.Sprintf("name: app%d, script: server.js, %s, env: { PORT: %d }, rollout: { watch: 100ms }", i, count, 3000+i))
+		apps = append(apps,
+			fmt.Sprintf("name: app%d, script: server.js, %s, env: { PORT: %d }, rollout: { watch: 100ms }", i, count, 3000+i))
 	}
 	p := project.New(t, l, nodes[0], apps...)
 	p.Write("migrate.sh", psql+` -1 -c "create table if not exists runs (version text)" -c "insert into runs values ('$(cat VERSION)')" \
@@ -64,7 +65,8 @@ func TestInterruptedDeploys(t *testing.T) {
 			t.Fatalf("deploy %s after %s, %s killed: the apps run %s", version, stable, victim, now)
 		}
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", psql+` -c "select version from runs order by 1"`).Output()
-		if runs := strings.Fields(string(out)); err != nil || !slices.Contains(runs, now) || len(slices.Compact(slices.Clone(runs))) != len(runs) {
+		if runs := strings.Fields(string(out)); err != nil || !slices.Contains(runs, now) ||
+			len(slices.Compact(slices.Clone(runs))) != len(runs) {
 			t.Fatalf("deploy %s, %s killed: the apps run %s, and the migrations are %v: %v", version, victim, now, runs, err)
 		}
 		outcomes[fmt.Sprint(victim, " killed, deployed: ", now == version)]++

@@ -1,4 +1,4 @@
-package main
+package project
 
 import (
 	"bufio"
@@ -11,15 +11,11 @@ import (
 	"strings"
 
 	"meshnode/node/api"
-	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 
-// An app whose name was not given, but follows from that of its script or package, must not take the place of another project's. Projects are told apart by where
-// they come from.
-
-// originOf names a project: its repository, which is the same on every machine, else its folder.
-func originOf(root string) string {
+// Origin names a project: its repository, which is the same on every machine, else its folder.
+func Origin(root string) string {
 	if real, err := filepath.EvalSymlinks(root); err == nil {
 		root = real
 	}
@@ -74,30 +70,8 @@ func remoteOf(git string) string {
 	return ""
 }
 
-// fromHere is the name of the app that was deployed from a folder, with the script if one is named, whatever it is called; without one it is the name that follows from the
-// folder.
-func fromHere(ctx context.Context, c *console, client *api.Client, guess, script string) (string, error) {
-	status, err := client.Status(ctx)
-	var names []string
-	for _, a := range status.Apps {
-		names = append(names, a.App)
-	}
-	if err != nil || slices.Contains(names, guess) {
-		return guess, err
-	}
-	found, err := deployedFrom(ctx, client, names, originOf(c.dir), script)
-	switch {
-	case err != nil || len(found) == 0:
-		return guess, err
-	case len(found) > 1:
-		return "", usagef("%s were deployed from here; say which is meant: -name %s", strings.Join(found, " and "), api.Word(found[0]))
-	}
-	c.say("%s was deployed from here, and is deployed again; for another app beside it: -name", found[0])
-	return found[0], nil
-}
-
-// deployedFrom returns the named apps that were deployed from an origin, and run the script if one is given.
-func deployedFrom(ctx context.Context, client *api.Client, names []string, origin, script string) (found []string, err error) {
+// DeployedFrom returns the named apps that were deployed from an origin, and run the script if one is given.
+func DeployedFrom(ctx context.Context, client *api.Client, names []string, origin, script string) (found []string, err error) {
 	apps, err := client.Apps(ctx, names)
 	if err != nil {
 		return nil, err
@@ -123,43 +97,54 @@ func deployedFrom(ctx context.Context, client *api.Client, names []string, origi
 	return found, nil
 }
 
-// refuseOthers keeps apps without an explicit name from replacing apps that run from another folder.
-func refuseOthers(ctx context.Context, client *api.Client, guessed map[string]bool, have map[string]spec.App, root string) error {
+// RefuseOthers keeps apps without an explicit name from replacing apps that run from another folder.
+func RefuseOthers(ctx context.Context, client *api.Client, guessed map[string]bool, have map[string]spec.App, root string) error {
 	for _, name := range slices.Sorted(maps.Keys(have)) {
 		old := have[name]
 		if !guessed[name] {
 			continue
 		}
-		from, here := old.Dir, related(old.Dir, root)
+		from, here := old.Dir, Related(old.Dir, root)
 		if !old.Bundle.IsZero() {
 			d, err := client.Describe(ctx, name)
 			if err != nil {
 				return err
 			}
-			from, here = d.From, d.IsFrom(originOf(root))
+			from, here = d.From, d.IsFrom(Origin(root))
 		}
 		if !here {
-			return otherThere(name, from, originOf(root))
+			return NameTaken(name, from, Origin(root))
 		}
 	}
 	return nil
 }
 
-// refuseElsewhere is refuseOthers for apps that run where their files lie.
-func refuseElsewhere(apps []spec.App, have map[string]spec.App, guessed map[string]bool) error {
+// RefuseElsewhere is refuseOthers for apps that run where their files lie.
+func RefuseElsewhere(apps []spec.App, have map[string]spec.App, guessed map[string]bool) error {
 	for _, app := range apps {
 		old, known := have[app.Name]
-		if known && guessed[app.Name] && !related(old.Dir, app.Dir) {
-			return otherThere(app.Name, old.Dir, app.Dir)
+		if known && guessed[app.Name] && !Related(old.Dir, app.Dir) {
+			return NameTaken(app.Name, old.Dir, app.Dir)
 		}
 	}
 	return nil
 }
 
-func otherThere(name, from, here string) error {
+// NameTaken is the error for an app that would replace one of another project.
+func NameTaken(name, from, here string) error {
 	return api.Errorf(api.CodeConflict, "to have both, give this one a name of its own, with -name or in its app file; to replace the other one, give it the name "+api.Word(name),
 		"there is an app %s already, from %s, and this one comes from %s", name, from, here)
 }
 
-// related reports whether one of two folders is in the other.
-func related(a, b string) bool { return appfile.Within(a, b) || appfile.Within(b, a) }
+// WarnOfLeftApps names the apps of the project that its file does not have any more. A renamed app would run twice.
+func (p *Project) WarnOfLeftApps(ctx context.Context, client *api.Client) {
+	status, _ := client.Status(ctx) // without an answer there is nothing to compare
+	for _, a := range status.Apps {
+		same := slices.ContainsFunc(p.Apps,
+			func(app spec.App) bool { return a.Project != "" && p.Have[app.Name].ProjectName() == a.Project })
+		if _, listed := p.Have[a.App]; same && !listed && !a.Stopped {
+			p.Say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", a.App,
+				api.Word(a.App))
+		}
+	}
+}

@@ -1,4 +1,4 @@
-package main
+package project
 
 import (
 	"maps"
@@ -15,7 +15,7 @@ import (
 // workspaceOf is the top folder of the workspace that a folder is in; "" where it is in none, or the top itself.
 func workspaceOf(dir string) string {
 	for top := filepath.Dir(dir); top != filepath.Dir(top); top = filepath.Dir(top) {
-		if m, err := readManifest(top); regular(filepath.Join(top, "pnpm-workspace.yaml")) || err == nil && len(m.Workspaces) > 0 {
+		if m, err := ReadManifest(top); regular(filepath.Join(top, "pnpm-workspace.yaml")) || err == nil && len(m.Workspaces) > 0 {
 			return top
 		}
 	}
@@ -23,28 +23,28 @@ func workspaceOf(dir string) string {
 }
 
 // inner is the project's folder in its workspace; "" without one.
-func (p *project) inner() string {
-	top := workspaceOf(p.root)
+func (p *Project) inner() string {
+	top := workspaceOf(p.Root)
 	if top == "" {
 		return ""
 	}
-	inner, err := filepath.Rel(top, p.root)
+	inner, err := filepath.Rel(top, p.Root)
 	if err != nil {
 		return ""
 	}
 	return filepath.ToSlash(inner)
 }
 
-// widen deploys the workspace where an app needs packages that are above its folder.
-func (p *project) widen(c *console) {
-	top := workspaceOf(p.root)
+// IncludeWorkspace deploys the workspace where an app needs packages that are above its folder.
+func (p *Project) IncludeWorkspace() {
+	top := workspaceOf(p.Root)
 	if top == "" {
 		return
 	}
-	for _, app := range p.apps {
-		if need := outside(app.Dir, p.root, top); need != "" {
-			c.say("%s needs %s, which is elsewhere in its workspace: %s is deployed", app.Name, need, top)
-			p.within, p.root = p.inner(), top
+	for _, app := range p.Apps {
+		if need := outside(app.Dir, p.Root, top); need != "" {
+			p.Say("%s needs %s, which is elsewhere in its workspace: %s is deployed", app.Name, need, top)
+			p.Within, p.Root = p.inner(), top
 			return
 		}
 	}
@@ -52,12 +52,12 @@ func (p *project) widen(c *console) {
 
 // outside names a package that an app in a folder finds above the project, or by a link out of it; "" where it has all.
 func outside(dir, root, top string) string {
-	m, err := readManifest(dir)
+	m, err := ReadManifest(dir)
 	if err != nil {
 		return ""
 	}
 	needs := maps.Clone(m.Needs)
-	if script, _ := m.start(dir); script == "npm" { // which may be a program of theirs
+	if script, _ := m.Start(dir); script == "npm" { // which may be a program of theirs
 		for name := range m.ForBuild {
 			if strings.Contains(" "+m.Scripts["start"]+" ", " "+filepath.Base(name)+" ") && needs != nil {
 				needs[name] = ""

@@ -1,6 +1,7 @@
-package main
+package project
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,11 +10,22 @@ import (
 	"meshnode/store/spec"
 )
 
+// folderWith makes a folder with empty files.
+func folderWith(t *testing.T, names ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
 // TestFolderOfTheServers deploys apps whose file names folders as they are on servers, from a machine that has the project elsewhere.
 func TestFolderOfTheServers(t *testing.T) {
-	term := offline(t)
-	term.touch(t, "server.js", "packages/api/server.js")
-	home := term.dir
+	home, p := folderWith(t, "server.js", "packages/api/server.js"), Project{Say: t.Logf}
 	for dir, want := range map[string]string{
 		"/none/shop/current":              home,
 		"/none/shop/packages/api":         filepath.Join(home, "packages/api"),
@@ -23,7 +35,7 @@ func TestFolderOfTheServers(t *testing.T) {
 		filepath.Join(home, "misspelled"): filepath.Join(home, "misspelled"), // that is refused, not guessed
 		filepath.Dir(home):                filepath.Dir(home),
 	} {
-		app := term.broughtHome(spec.App{Name: "shop", Dir: dir, Command: []string{"node", filepath.Join(dir, "server.js")}}, home)
+		app := p.FindFolder(spec.App{Name: "shop", Dir: dir, Command: []string{"node", filepath.Join(dir, "server.js")}}, home)
 		if app.Dir != want || !slices.Equal(app.Command, []string{"node", filepath.Join(want, "server.js")}) {
 			t.Errorf("%s: %s, %v; want %s", dir, app.Dir, app.Command, want)
 		}
@@ -48,7 +60,7 @@ func TestUninstalled(t *testing.T) {
 				}
 			}
 		}
-		if got := (project{root: dir}).uninstalled(); got != c.want {
+		if got := (Project{Root: dir}).LacksModules(); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
@@ -56,15 +68,14 @@ func TestUninstalled(t *testing.T) {
 
 // TestScriptBesideTheFolder refuses to deploy a folder without the script that is to run from it.
 func TestScriptBesideTheFolder(t *testing.T) {
-	term := offline(t)
-	term.touch(t, "server.js", "other/app.js")
-	script, inside := filepath.Join(term.dir, "server.js"), filepath.Join(term.dir, "other", "app.js")
-	root := filepath.Join(term.dir, "other")
+	dir := folderWith(t, "server.js", "other/app.js")
+	script, inside := filepath.Join(dir, "server.js"), filepath.Join(dir, "other", "app.js")
+	root := filepath.Join(dir, "other")
 	for command, fails := range map[*[]string]bool{
 		{"node", script}: true, {"node", inside}: false, {script}: false, {"node", "--inspect", script}: true, {"python3", "-m", "http.server"}: false,
 	} {
-		p := project{root: root, apps: []spec.App{{Name: "shop", Dir: root, Command: *command}}}
-		if err := p.check(term.console); (err != nil) != fails {
+		p := Project{Root: root, Apps: []spec.App{{Name: "shop", Dir: root, Command: *command}}}
+		if err := p.Check(); (err != nil) != fails {
 			t.Errorf("%v: %v", *command, err)
 		}
 	}

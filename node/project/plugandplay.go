@@ -1,4 +1,4 @@
-package main
+package project
 
 import (
 	"os"
@@ -19,8 +19,9 @@ const (
 // packageAt is where that file has a package.
 var packageAt = regexp.MustCompile(`"packageLocation": "((?:\.\./)+)([^"]+?)/[^/"]+\.zip`)
 
-// withPackages has Node.js load what yarn has written for an app, in its folder or above it up to the project's, as yarn does. What a former release had of it is dropped.
-func (c *console) withPackages(app spec.App, root string) spec.App {
+// WithPackages has Node.js load what yarn has written for an app, in its folder or above it up to the project's, as yarn does. What a
+// former release had of it is dropped.
+func (p *Project) WithPackages(app spec.App) spec.App {
 	if len(app.Command) < 2 || filepath.Base(app.Command[0]) != "node" {
 		return app
 	}
@@ -32,7 +33,7 @@ func (c *console) withPackages(app spec.App, root string) spec.App {
 		}
 		i++
 	}
-	for dir := app.Dir; appfile.Within(root, dir); dir = filepath.Dir(dir) {
+	for dir := app.Dir; appfile.Within(p.Root, dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, plugAndPlay)); err != nil {
 			continue
 		}
@@ -41,20 +42,21 @@ func (c *console) withPackages(app spec.App, root string) spec.App {
 			load = append(load, "--experimental-loader", filepath.Join(dir, pnpLoader))
 		}
 		app.Command = slices.Insert(app.Command, 1, load...)
-		c.warnOfCache(dir, root)
+		p.warnOfCache(dir)
 		break
 	}
 	return app
 }
 
 // warnOfCache says where the packages themselves are not in the project.
-func (c *console) warnOfCache(dir, root string) {
+func (p *Project) warnOfCache(dir string) {
 	text, err := os.ReadFile(filepath.Join(dir, plugAndPlay))
 	at := packageAt.FindSubmatch(text)
 	if err != nil || at == nil {
 		return
 	}
-	if cache := filepath.Join(dir, string(at[1]), string(at[2])); !appfile.Within(root, cache) {
-		c.say("warning: yarn keeps the packages in %s, which is not deployed; have it keep them in the project: yarn config set enableGlobalCache false, then yarn install", cache)
+	if cache := filepath.Join(dir, string(at[1]), string(at[2])); !appfile.Within(p.Root, cache) {
+		p.Say("warning: yarn keeps the packages in %s, which is not deployed; have it keep them in the project: "+
+			"yarn config set enableGlobalCache false, then yarn install", cache)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package project
 
 import (
 	"encoding/json"
@@ -12,8 +12,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// manifest is what a package.json says of how an app is run.
-type manifest struct {
+// Manifest is what a package.json says of how an app is run.
+type Manifest struct {
 	Name       string            `json:"name"`
 	Main       string            `json:"main"`
 	Scripts    map[string]string `json:"scripts"`
@@ -22,8 +22,8 @@ type manifest struct {
 	Workspaces json.RawMessage   `json:"workspaces"`
 }
 
-// readManifest reads the package.json of a folder. errors.Is tells fs.ErrNotExist where there is none.
-func readManifest(folder string) (m manifest, err error) {
+// ReadManifest reads the package.json of a folder. errors.Is tells fs.ErrNotExist where there is none.
+func ReadManifest(folder string) (m Manifest, err error) {
 	name := filepath.Join(folder, "package.json")
 	text, err := os.ReadFile(name)
 	if err == nil {
@@ -35,22 +35,23 @@ func readManifest(folder string) (m manifest, err error) {
 	return m, err
 }
 
-// uninstalled reports whether the dependencies in the project's package.json are missing. An app that was bundled runs all the same.
-func (p project) uninstalled() bool {
-	m, err := readManifest(p.root)
+// LacksModules reports whether the dependencies in the project's package.json are missing. An app that was bundled runs all the same.
+func (p Project) LacksModules() bool {
+	m, err := ReadManifest(p.Root)
 	if err != nil || len(m.Needs) == 0 {
 		return false
 	}
 	for _, name := range []string{"node_modules", ".pnp.cjs"} {
-		if _, err := os.Lstat(filepath.Join(p.root, name)); err == nil {
+		if _, err := os.Lstat(filepath.Join(p.Root, name)); err == nil {
 			return false
 		}
 	}
 	return true
 }
 
-// start is the script of an app, with its arguments: that of npm start, which is run without npm where it is a file for Node.js, and nothing stands before or behind it.
-func (m manifest) start(dir string) (script string, args []string) {
+// Start is the script of an app, with its arguments: that of npm start, which is run without npm where it is a file for Node.js, and
+// nothing stands before or behind it.
+func (m Manifest) Start(dir string) (script string, args []string) {
 	has := func(name string) bool { return name != "" && regular(filepath.Join(dir, name)) }
 	line := m.Scripts["start"]
 	words := strings.Fields(line)
@@ -92,15 +93,16 @@ func regular(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// warnOfStandalone says what next build leaves out of the folder that it makes with output: standalone.
-func (c *console) warnOfStandalone(app spec.App) {
+// WarnOfStandalone says what next build leaves out of the folder that it makes with output: standalone.
+func (p *Project) WarnOfStandalone(app spec.App) {
 	for _, dir := range append([]string{app.Dir}, app.Command...) {
 		if filepath.Base(dir) == "server.js" {
 			dir = filepath.Dir(dir)
 		}
 		built := filepath.Join(dir, ".next")
 		if exists(filepath.Join(built, "required-server-files.json")) && strings.Contains(dir+"/", "/standalone/") && !exists(filepath.Join(built, "static")) {
-			c.say("warning: %s has no scripts and styles for browsers: next build leaves them outside; copy .next/static to %s, and public to %s", app.Name, built, dir)
+			p.Say("warning: %s has no scripts and styles for browsers: next build leaves them outside; copy .next/static to %s, "+
+				"and public to %s", app.Name, built, dir)
 			return
 		}
 	}

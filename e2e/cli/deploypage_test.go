@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+)
+
+// deployPage is the page whose commands need its own project.
+const deployPage = "deploy.md"
+
+// Every command of the page works on the project that the page shows.
+func TestDeployPageCommands(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	page, err := os.ReadFile("../../docs/" + deployPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := lab.New(t, 1)
+	p := project.New(t, l, l.Cluster()[0])
+	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]
+	p.Write("meshnode.yaml", strings.ReplaceAll(string(file), "[shop.example.com]", "[shop.test], tls: off"))
+	for name, text := range map[string]string{"migrate.js": "", "report.js": "", "mailer.js": "setInterval(() => {}, 1000)"} {
+		p.Write(name, text)
+	}
+	for i := range 4 { // the page goes back to release 3
+		p.Release(strconv.Itoa(i), 0, "-settle", "0")
+	}
+	for _, line := range manualCommands(string(page)) {
+		if elsewhere[line] != "" {
+			continue
+		}
+		verb := p.N.Command(lab.Binary(t), strings.Fields(strings.ReplaceAll(line, "web-4", "h1"))[1:]...)
+		verb.Dir, verb.Env = p.Dir, append(os.Environ(), "MESHNODE_DATA_DIR="+p.N.Dir, "STRIPE_KEY=key", "DATABASE_URL=url")
+		if out, err := verb.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", line, err, out)
+		}
+	}
+}

@@ -1,0 +1,10 @@
+// Package project reads the folder that deploy sends: what package.json starts, which workspace the folder belongs to, and where it
+// comes from. It also uploads the files. It runs in the command line, and knows neither flags nor the terminal.
+//
+// Concurrency: a Project belongs to one goroutine; an Uploader may be used by several.
+//
+// Errors: they are sentences for the operator. What cannot be read of a workspace or a repository counts as absent.
+//
+// Read project.go, paths.go (paths here and on the servers), manifest.go, workspace.go and plugandplay.go (layouts of Node.js projects),
+// steps.go (what a migration shares), origin.go (telling projects apart), then upload.go.
+package project
