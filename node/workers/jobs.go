@@ -16,7 +16,7 @@ const askedFor = 10 * time.Minute
 // waits reports whether a program that ends by itself is not to be started now: a job whose time has not come, or what has run once for the whole cluster. A job runs at once
 // when an operator starts or reloads it. New files or settings, another server and a start of this one are no reason to run it.
 func waits(c *spec.Cluster, app spec.App, now time.Time) bool {
-	once := app.Placement.Once() && app.Ran.Time != 0
+	once := keepsRuns(c, app) && app.Ran.Time != 0
 	has := once && app.Ran.Release == app.Release
 	if !app.Job() {
 		return has && app.Restart.Off
@@ -25,6 +25,11 @@ func waits(c *spec.Cluster, app spec.App, now time.Time) bool {
 		return false
 	}
 	return has || !asked(c, app) || now.Sub(time.Unix(app.Since, 0)) > askedFor
+}
+
+// keepsRuns reports whether the cluster notes the last run of an app. Shared paths pin a deployed migration, which still runs only once.
+func keepsRuns(_ *spec.Cluster, app spec.App) bool {
+	return app.Placement.Once() || app.Placement.Single() && !app.Bundle.IsZero() && app.LooksLikeStep() && len(app.Learned) == 0
 }
 
 // asked reports whether the release of a job came because an operator wanted it to run: it is the first one, or the same as the one before.
@@ -49,7 +54,7 @@ type endedRuns map[slotID]uint64
 // note looks at a slot that is about to get the release of next. This table is lost when the node restarts. The slot's status
 // outlives the node's process, and the cluster's note of the last run outlives the server.
 func (e endedRuns) note(id slotID, next spec.App, all []supervisor.Status) {
-	if next.Placement.Once() && next.Ran.Time != 0 && next.Ran.Release < next.Release {
+	if keepsRuns(nil, next) && next.Ran.Time != 0 && next.Ran.Release < next.Release {
 		e[id] = max(e[id], next.Ran.Release)
 	}
 	for _, s := range all {
@@ -87,7 +92,7 @@ func (w *Workers) keepRuns(ctx context.Context) {
 func (w *Workers) noteRuns(ctx context.Context) {
 	c := w.cluster.Store.State()
 	var slots []supervisor.Status
-	for _, name := range w.once.In(c, isOnce) {
+	for _, name := range w.noted.In(c, keepsRuns) {
 		slots = append(slots, w.plane.Supervisor.StatusOf(name)...)
 	}
 	for _, s := range slots {
@@ -97,6 +102,9 @@ func (w *Workers) noteRuns(ctx context.Context) {
 			s.StartedAt = time.Unix(max(app.Since, 1), 0)
 		}
 		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
+			continue
+		}
+		if app.Placement.Pinned && !HasRun(s) { // it has failed, and a restart tries it again
 			continue
 		}
 		if began := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < began {

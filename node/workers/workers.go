@@ -41,6 +41,7 @@ type Workers struct {
 	review  review
 	steps   *stepRunner
 	former  formerRun
+	noted   spec.Selection // the apps whose last run the cluster notes
 	once    spec.Selection // the apps that are to run once in the cluster
 }
 
