@@ -30,7 +30,7 @@ func (v *progressView) show(d api.Deployment) {
 				v.console.say("%s: %s", item.App, beginText(item))
 			}
 		}
-		t.row("  "+item.App, progressText(item))
+		t.row("  "+item.App, progressText(item, v.console.width))
 	}
 	if !v.redraws {
 		return
@@ -68,8 +68,9 @@ func beginText(item api.DeploymentItem) string {
 	return fmt.Sprintf("rolling out release %d", item.Release)
 }
 
-func progressText(item api.DeploymentItem) string {
-	const barWidth = 20
+func progressText(item api.DeploymentItem, columns int) string {
+	const textWidth = 40 // of the name and the numbers, which matter more than the bar
+	barWidth := min(max(columns-textWidth, 3), 20)
 	if item.Live == nil {
 		return item.State
 	}
@@ -95,7 +96,9 @@ func progressText(item api.DeploymentItem) string {
 func deploymentText(d api.Deployment) string {
 	var parts []string
 	for _, item := range d.Apps {
-		if !spec.Outcome(item.State).Final() {
+		if item.State == string(spec.Running) && !item.Step {
+			parts = append(parts, item.App+" is being rolled out")
+		} else if !spec.Outcome(item.State).Final() {
 			parts = append(parts, item.App+" is "+item.State)
 		}
 	}
