@@ -2,6 +2,7 @@ package random
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -36,7 +37,10 @@ func TestDrawnStepsAreReplayed(t *testing.T) {
 }
 
 func TestShrink(t *testing.T) {
-	steps := Draw(3, 40)
+	steps := make([]Step, 40) // all differ, which drawn ones need not
+	for i := range steps {
+		steps[i] = Step{Do: "reload", On: strconv.Itoa(i), By: "h1"}
+	}
 	needed := []Step{steps[5], steps[23]}
 	tried := 0
 	fails := func(some []Step) bool {
