@@ -123,7 +123,7 @@ func firstAlone(w Want, slots []Have, steps []Step) []Step {
 	return steps[:min(len(steps), 1)]
 }
 
-// rollout returns the replacements that may begin now: at once every outdated slot that serves nobody, and of those that serve as many as
+// rollout returns the replacements that may begin now: at once every outdated slot that takes no clients, and of the others as many as
 // the wave has room for. Where a release on trial was refused there is none: an outdated slot that is down for the moment
 // comes back with what is known to work. Any other release is known to work, or wanted whatever becomes of it, and is tried again.
 func rollout(w Want, slots []Have) []Step {
