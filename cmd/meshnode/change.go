@@ -149,7 +149,7 @@ func (r *report) await(ctx context.Context, name string, changed api.Change, err
 	}
 	o, err = r.newWaiter().wait(ctx, o)
 	if err == nil && changed.Alone {
-		o, err = f.steady(ctx, c, client, o)
+		o, err = f.steady(ctx, client, o)
 	}
 	if err == nil {
 		err = unreachable(ctx, c, client, &o, !r.change.any)
@@ -173,7 +173,7 @@ func (f *changeFlags) unchanged(ctx context.Context, c *console, client *api.Cli
 			return after, err
 		}
 	}
-	if after, err = f.steady(ctx, c, client, after); err != nil {
+	if after, err = f.steady(ctx, client, after); err != nil {
 		return after, err
 	}
 	return o, nil

@@ -33,7 +33,7 @@ type console struct {
 	typed   bool // somebody types the command line, and reads what comes
 	environ []string
 	dir     string        // working directory
-	poll    time.Duration // between two looks at a change's progress
+	poll    time.Duration // between two looks at a process that ends, and the shortest wait for a change
 	version string
 	runNode func(ctx context.Context, s config.Settings, o nodeOptions) error
 	newKey  func() (string, error)

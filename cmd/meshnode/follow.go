@@ -21,17 +21,15 @@ func (r *report) follow(ctx context.Context, d api.Deployment, names []string) {
 	view := progressView{waiter: w, redraws: r.console.typed && r.console.colour && r.console.width > 0 && !r.json}
 	var lost error
 	if d.ID != 0 {
-		lost = w.until(ctx, func(ctx context.Context) (bool, error) {
-			now, err := api.Ask(ctx, r.client, api.OpDeployment, api.None{}, fmt.Sprint(d.ID))
-			if err != nil {
-				return false, err
-			}
+		ctx, end := w.begin(ctx)
+		lost = until(ctx, api.Watch(ctx, r.client, api.OpDeployment, api.None{}, fmt.Sprint(d.ID)), func(now api.Deployment) bool {
 			if d = now; !r.detach {
 				view.show(d)
 			}
 			begun := slices.ContainsFunc(d.Apps, func(a api.DeploymentItem) bool { return a.Index != 0 })
-			return d.State != string(spec.Running) || r.detach && begun, nil
+			return d.State != string(spec.Running) || r.detach && begun
 		})
+		end()
 		view.erase()
 	}
 	for _, item := range d.Apps {

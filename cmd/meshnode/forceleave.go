@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"slices"
-	"time"
 
 	"meshnode/node/api"
 )
@@ -35,7 +34,7 @@ func (f *changeFlags) forceLeave(ctx context.Context, c *console, client *api.Cl
 		return err
 	}
 	if !f.detach {
-		if err := f.waitGone(ctx, c, client, node); err != nil {
+		if err := f.waitGone(ctx, client, node); err != nil {
 			return err
 		}
 	}
@@ -50,23 +49,13 @@ func (f *changeFlags) forceLeave(ctx context.Context, c *console, client *api.Cl
 }
 
 // waitGone returns when the configuration knows the server no longer.
-func (f *changeFlags) waitGone(ctx context.Context, c *console, client *api.Client, node string) error {
+func (f *changeFlags) waitGone(ctx context.Context, client *api.Client, node string) error {
 	bounded, cancel := context.WithTimeout(ctx, f.wait)
 	defer cancel()
-	tick := time.NewTicker(c.poll)
-	defer tick.Stop()
-	for {
-		status, err := client.Status(bounded)
-		if err != nil && bounded.Err() == nil {
+	for status, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
+		if err != nil || !slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node && m.Role != "" }) {
 			return err
 		}
-		if err == nil && !slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node && m.Role != "" }) {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-bounded.Done():
-			return errors.New("not waiting any longer; the leader takes the server out as soon as that leaves enough votes")
-		}
 	}
+	return errors.New("not waiting any longer; the leader takes the server out as soon as that leaves enough votes")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"time"
 
 	"meshnode/node/api"
 )
@@ -44,7 +43,7 @@ func (f *changeFlags) leave(ctx context.Context, c *console, client *api.Client)
 	}
 	if !f.detach {
 		c.say("this server has left the cluster; its open connections may finish now")
-		if err := f.waitEnd(ctx, c, client); err != nil {
+		if err := f.waitEnd(ctx, client); err != nil {
 			return err
 		}
 	}
@@ -59,21 +58,13 @@ func (f *changeFlags) leave(ctx context.Context, c *console, client *api.Client)
 }
 
 // waitEnd returns when the node does not answer any more.
-func (f *changeFlags) waitEnd(ctx context.Context, c *console, client *api.Client) error {
+func (f *changeFlags) waitEnd(ctx context.Context, client *api.Client) error {
 	bounded, cancel := context.WithTimeout(ctx, f.wait)
 	defer cancel()
-	tick := time.NewTicker(c.poll)
-	defer tick.Stop()
-	for {
-		_, err := client.Status(bounded)
-		var dial *dialError
-		if errors.As(err, &dial) && bounded.Err() == nil {
+	for _, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
+		if errors.As(err, new(*dialError)) {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-bounded.Done():
-			return errors.New("not waiting any longer; the node ends when its connections are done")
-		}
 	}
+	return errors.New("not waiting any longer; the node ends when its connections are done")
 }

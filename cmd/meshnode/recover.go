@@ -60,7 +60,7 @@ func (t *target) recover(ctx context.Context, c *console, client *api.Client, lo
 		return err
 	}
 	c.say("the node starts anew, its workers go on")
-	out, err := recovered(ctx, c, client)
+	out, err := recovered(ctx, client)
 	if err != nil {
 		return err
 	}
@@ -107,9 +107,7 @@ func lostNames(lost []api.LostServer) string {
 }
 
 // recovered waits until the recovery is over.
-func recovered(ctx context.Context, c *console, client *api.Client) (api.Recovery, error) {
-	return overRestart(ctx, c, recoverLimit, "the recovery goes on; look with: meshnode status", func(ctx context.Context) (api.Recovery, bool, error) {
-		out, err := client.Recovered(ctx)
-		return out, !out.Running && (out.Node != "" || out.Error != ""), err
-	})
+func recovered(ctx context.Context, client *api.Client) (api.Recovery, error) {
+	return restartWait[api.Recovery]{op: api.OpRecovered, limit: recoverLimit, goesOn: "the recovery goes on; look with: meshnode status",
+		over: func(r api.Recovery) bool { return !r.Running && (r.Node != "" || r.Error != "") }}.run(ctx, client)
 }

@@ -14,38 +14,24 @@ import (
 const steadyTime = 4 * time.Second
 
 // steady waits until the youngest worker of an app has been up for a while. A worker that fails meanwhile is the outcome.
-func (f *changeFlags) steady(ctx context.Context, c *console, client *api.Client, o outcome) (outcome, error) {
+func (f *changeFlags) steady(ctx context.Context, client *api.Client, o outcome) (outcome, error) {
 	workers, err := client.Workers(ctx, o.App)
 	rest := f.settle - youngest(workers)
 	if err != nil || rest <= 0 {
 		return o, nil //nolint:nilerr // the change is made, and its workers were ready
 	}
-	over := time.NewTimer(min(rest, f.wait))
-	defer over.Stop()
-	tick := time.NewTicker(c.poll)
-	defer tick.Stop()
-	before := -1
-	for {
-		d, err := client.Describe(ctx, o.App)
-		if err != nil {
-			return o, nil //nolint:nilerr // as above
-		}
-		count, why := failures(d, o.Release)
-		if before < 0 {
-			before = count
-		}
-		if count > before {
-			o.Outcome = outcomeFailed
-			return o, fmt.Errorf("%s: its workers fail after they were ready (%s); look with: meshnode logs %s", o.App, why, api.Word(o.App))
-		}
-		select {
-		case <-tick.C:
-		case <-over.C:
-			return o, nil
-		case <-ctx.Done():
-			return o, nil
-		}
+	before, err := client.Describe(ctx, o.App)
+	select {
+	case <-time.After(min(rest, f.wait)):
+	case <-ctx.Done():
 	}
+	after, lost := client.Describe(ctx, o.App)
+	known, _ := failures(before, o.Release)
+	if count, why := failures(after, o.Release); err == nil && lost == nil && count > known {
+		o.Outcome = outcomeFailed
+		return o, fmt.Errorf("%s: its workers fail after they were ready (%s); look with: meshnode logs %s", o.App, why, api.Word(o.App))
+	}
+	return o, nil
 }
 
 // youngest is for how long all workers have been up that are to stay.

@@ -42,7 +42,7 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 		return err
 	}
 	c.say("%s is able to run here, and takes over", begun.Version)
-	out, err := upgraded(ctx, c, client)
+	out, err := upgraded(ctx, client)
 	if err != nil {
 		return err
 	}
@@ -63,9 +63,7 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 }
 
 // upgraded waits until the upgrade is over.
-func upgraded(ctx context.Context, c *console, client *api.Client) (api.Upgrade, error) {
-	return overRestart(ctx, c, upgradeLimit, "the upgrade goes on; look with: meshnode version", func(ctx context.Context) (api.Upgrade, bool, error) {
-		out, err := client.UpgradeOutcome(ctx)
-		return out, !out.Running, err
-	})
+func upgraded(ctx context.Context, client *api.Client) (api.Upgrade, error) {
+	return restartWait[api.Upgrade]{op: api.OpUpgraded, limit: upgradeLimit, goesOn: "the upgrade goes on; look with: meshnode version",
+		over: func(u api.Upgrade) bool { return !u.Running }}.run(ctx, client)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"time"
 
@@ -18,7 +19,7 @@ type waiter struct {
 	console  *console
 	client   *api.Client
 	limit    time.Duration
-	deadline time.Time
+	deadline *time.Timer
 	quiet    bool              // the progress has been shown already
 	any      bool              // see change
 	shown    map[string]string // by node: the last line shown; and by node and line, so that workers that crash again and again say so once
@@ -28,37 +29,38 @@ func (r *report) newWaiter() *waiter {
 	return &waiter{console: r.console, client: r.client, limit: r.wait, any: r.change.any}
 }
 
-// until asks until it is told that the change is over. Its error says why the command has given up.
-func (w *waiter) until(ctx context.Context, ask func(context.Context) (over bool, err error)) error {
+// begin returns a context that ends with the time limit. Even the shortest limit leaves time for one answer.
+func (w *waiter) begin(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
 	w.shown = map[string]string{}
-	w.renew()
-	tick := time.NewTicker(w.console.poll)
-	defer tick.Stop()
-	for answered := time.Now(); ; {
-		asked, cancel := context.WithTimeout(ctx, min(patience, max(time.Until(w.deadline), w.console.poll)))
-		over, err := ask(asked)
-		cancel()
+	w.deadline = time.AfterFunc(max(w.limit, w.console.poll), func() { cancel(&leftError{"not done after " + w.limit.String()}) })
+	return ctx, func() {
+		w.deadline.Stop()
+		cancel(nil)
+	}
+}
+
+// renew lets the time limit begin again: it holds for each app.
+func (w *waiter) renew() { w.deadline.Reset(max(w.limit, w.console.poll)) }
+
+// until reads a watch until an answer says that the change is over. Its error says why the command has given up.
+func until[T any](ctx context.Context, answers iter.Seq2[T, error], over func(T) bool) error {
+	answered := time.Now()
+	for answer, err := range answers {
 		switch {
-		case err == nil && over:
+		case err == nil && over(answer):
 			return nil
-		case ctx.Err() != nil:
-			return &leftError{"not waiting any longer"}
-		case time.Now().After(w.deadline):
-			return &leftError{"not done after " + w.limit.String()}
 		case err == nil:
 			answered = time.Now()
 		case isFinal(err) || time.Since(answered) > patience:
 			return plainError(err)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
 	}
+	if late := context.Cause(ctx); errors.As(late, new(*leftError)) {
+		return late
+	}
+	return &leftError{"not waiting any longer"}
 }
-
-// renew lets the time limit begin again: it holds for each app.
-func (w *waiter) renew() { w.deadline = time.Now().Add(w.limit) }
 
 // leftError is the end of a wait that was given up, by the operator or by the time limit.
 type leftError struct{ why string }
@@ -79,17 +81,15 @@ func (w *waiter) wait(ctx context.Context, o outcome) (outcome, error) {
 	if w.any {
 		release = 0
 	}
-	err := w.until(ctx, func(ctx context.Context) (bool, error) {
-		p, err := w.client.Progress(ctx, o.App, release)
-		if err != nil {
-			return false, err
-		}
+	ctx, end := w.begin(ctx)
+	defer end()
+	err := until(ctx, api.Watch(ctx, w.client, api.OpProgress, api.ProgressQuery{Release: release}, o.App), func(p api.Progress) bool {
 		if !w.quiet {
 			w.show(p)
 			w.showFiles(p)
 		}
 		o.Nodes, o.Refused, held = p.Nodes, p.Refused, p.Held
-		return p.Held || p.Done, nil
+		return p.Held || p.Done
 	})
 	switch {
 	case err != nil:
@@ -109,29 +109,26 @@ func isFinal(err error) bool {
 	return code != "" && code != api.CodeUnavailable
 }
 
-// overRestart asks again and again, until it is told that something is over, for limit at most. The node is replaced in the middle of it and gives no answer for
-// a moment. goesOn says what becomes of it when the operator does not wait.
-func overRestart[T any](ctx context.Context, c *console, limit time.Duration, goesOn string, ask func(context.Context) (out T, over bool, err error)) (T, error) {
-	bounded, cancel := context.WithTimeout(ctx, limit)
+// restartWait waits for something in the middle of which the node is replaced, and gives no answer for a moment.
+type restartWait[T any] struct {
+	op     api.Operation[api.None, T]
+	over   func(T) bool
+	limit  time.Duration
+	goesOn string // what becomes of it when the operator does not wait
+}
+
+func (w restartWait[T]) run(ctx context.Context, client *api.Client) (out T, err error) {
+	bounded, cancel := context.WithTimeout(ctx, w.limit)
 	defer cancel()
-	tick := time.NewTicker(c.poll)
-	defer tick.Stop()
-	for {
-		asked, stop := context.WithTimeout(bounded, patience)
-		out, over, err := ask(asked)
-		stop()
-		if err == nil && over || isFinal(err) {
+	for out, err = range api.Watch(bounded, client, w.op, api.None{}) {
+		if err == nil && w.over(out) || isFinal(err) {
 			return out, err
 		}
-		select {
-		case <-tick.C:
-		case <-bounded.Done():
-			if ctx.Err() != nil {
-				return out, fmt.Errorf("not waiting any longer, %s", goesOn)
-			}
-			return out, fmt.Errorf("not done after %s; look at the node's own output", limit)
-		}
 	}
+	if ctx.Err() != nil {
+		return out, fmt.Errorf("not waiting any longer, %s", w.goesOn)
+	}
+	return out, fmt.Errorf("not done after %s; look at the node's own output", w.limit)
 }
 
 // show prints a line for every node whose state has changed.

@@ -127,14 +127,21 @@ func (c *Client) Upgrade(ctx context.Context, path string) (Upgrade, error) {
 	return Ask(ctx, c, OpUpgrade, UpgradeRequest{Path: path})
 }
 
-// UpgradeOutcome tells how the last upgrade went.
-func (c *Client) UpgradeOutcome(ctx context.Context) (Upgrade, error) {
-	return Ask(ctx, c, OpUpgraded, None{})
-}
-
 // Ask has an operation carried out by the client's node; parts are the open parts of its path, in their order. The methods of Client are what is asked most.
 func Ask[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in In, parts ...string) (answer Out, err error) {
-	method, path := pathOf(o.pattern, parts)
+	answer, _, err = askAfter(ctx, c, o, in, target{parts: parts})
+	return answer, err
+}
+
+// target is what a request asks about.
+type target struct {
+	parts []string // the open parts of the path
+	after string   // see afterHeader
+}
+
+// askAfter is Ask that also returns the answer's ETag.
+func askAfter[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in In, to target) (answer Out, tag string, err error) {
+	method, path := pathOf(o.pattern, to.parts)
 	if isChange(o.word) && c.change != nil {
 		c.change()
 	}
@@ -152,15 +159,23 @@ func Ask[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in I
 		body = v
 	default:
 		if body, err = json.Marshal(in); err != nil {
-			return answer, fmt.Errorf("write the request: %w", err)
+			return answer, "", fmt.Errorf("write the request: %w", err)
 		}
 	}
-	response, err := c.send(ctx, method, path, body)
+	response, err := c.send(ctx, method, path, body, to.after)
 	attemptOf(ctx).noteAnswer(c, o.word, err)
 	if err != nil {
-		return answer, err
+		return answer, "", err
 	}
 	defer response.Body.Close()
+	if answer, err = readAnswer[Out](response); err != nil {
+		return answer, "", err
+	}
+	return answer, response.Header.Get("ETag"), nil
+}
+
+// readAnswer decodes the body of a successful response.
+func readAnswer[Out any](response *http.Response) (answer Out, err error) {
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
 	switch {
 	case err != nil:
@@ -181,12 +196,15 @@ func Ask[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in I
 }
 
 // send returns a response whose status is a success; the caller closes its body.
-func (c *Client) send(ctx context.Context, method, path string, body []byte) (*http.Response, error) {
+func (c *Client) send(ctx context.Context, method, path string, body []byte, after string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://node"+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)
 	}
 	attemptOf(ctx).setHeader(request.Header)
+	if after != "" {
+		request.Header.Set(afterHeader, after)
+	}
 	response, err := c.http.Do(request)
 	if err != nil {
 		var wrapped *url.Error
@@ -225,7 +243,7 @@ func lostError(ctx context.Context, err error, change bool) error {
 
 func (c *Client) lines(ctx context.Context, o LineOperation, query LogQuery, emit func(LogLine) error) error {
 	method, path := pathOf(o.pattern, nil)
-	response, err := c.send(ctx, method, path+"?"+query.values().Encode(), nil)
+	response, err := c.send(ctx, method, path+"?"+query.values().Encode(), nil, "")
 	if err != nil {
 		return err
 	}

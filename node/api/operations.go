@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/url"
 	"strings"
+
+	"meshnode/store/spec"
 )
 
 // Operation is one thing that a node can be asked for. Its row below is the only place that says by which method and path, who may, and what the audit log
@@ -121,6 +123,7 @@ type Route struct {
 	about               func(Request)                                              // adds to the audit log what is asked for, and does nothing
 	lines               func(context.Context, LogQuery, func(LogLine) error) error // in place of answer
 	pace                Pace
+	configs             func(context.Context) <-chan *spec.Cluster // see Watchable
 }
 
 // Pace waits until something of an answer may leave, of which so many bytes are left, and returns how many. They leave at once.

@@ -59,11 +59,6 @@ func (c *Client) Recover(ctx context.Context, request RecoverRequest) (Recovery,
 	return Ask(ctx, c, OpRecover, request)
 }
 
-// Recovered asks how the last recovery went.
-func (c *Client) Recovered(ctx context.Context) (Recovery, error) {
-	return Ask(ctx, c, OpRecovered, None{})
-}
-
 // Diagnosis is what doctor has looked at.
 type Diagnosis struct {
 	Node   string  `json:"node"`   // the node that was asked; empty if none runs here

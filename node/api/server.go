@@ -48,6 +48,7 @@ type Server struct {
 	active   gate
 	access   Access
 	refusals refusals
+	closing  context.Context // ends when Close begins
 }
 
 // gate counts the requests at work and lets nobody in once it is shut.
@@ -96,6 +97,9 @@ func NewServer(o Options) *Server {
 		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return withCaller(ctx, c, s.access.Caller) },
 		ErrorLog:          s.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
+	closing, begin := context.WithCancel(context.Background())
+	s.closing = closing
+	s.http.RegisterOnShutdown(begin)
 	return s
 }
 
@@ -231,7 +235,11 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, route Route, rec
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerTime-5*time.Second)
 	defer cancel()
-	return route.answer(ctx, Request{App: app, http: r, body: body, record: rec, strict: route.role != rolePeer})
+	request := Request{App: app, http: r, body: body, record: rec, strict: route.role != rolePeer}
+	if route.configs != nil {
+		return s.awaitChange(ctx, w.Header(), route, request)
+	}
+	return route.answer(ctx, request)
 }
 
 func (s *Server) reply(w http.ResponseWriter, r *http.Request, status int, value any) {

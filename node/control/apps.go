@@ -26,7 +26,8 @@ func (c *apps) routes() []api.Route {
 		}),
 		api.OpReload.By(c.reload), api.OpScale.By(c.scale), api.OpStop.By(c.stop), api.OpDelete.By(c.delete), api.OpKept.By(c.kept),
 		api.OpReleases.By(c.releases), api.OpRollback.By(c.rollback), api.OpPromote.By(c.promote),
-		api.OpDeploy.By(c.deploy), api.OpDeployment.By(c.deployment), api.OpRollbackProject.By(c.rollbackProject),
+		api.OpDeploy.By(c.deploy), api.OpDeployment.By(c.deployment).Watchable(c.watchConfig),
+		api.OpRollbackProject.By(c.rollbackProject),
 	}
 }
 

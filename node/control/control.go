@@ -19,6 +19,7 @@ import (
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/workers"
 	"meshnode/store/fsm"
+	"meshnode/store/spec"
 )
 
 // Options are what New needs.
@@ -148,6 +149,11 @@ func (c base) known(app string) error {
 		return c.notFound(app)
 	}
 	return nil
+}
+
+// watchConfig signals each change of the configuration. Routes are made before the store is open, so they cannot hold its method.
+func (c base) watchConfig(ctx context.Context) <-chan *spec.Cluster {
+	return c.cluster.Store.Watch(ctx)
 }
 
 // serverState is what this node knows as a server of the configuration.

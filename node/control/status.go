@@ -26,7 +26,8 @@ type overview struct {
 
 func (c *overview) routes() []api.Route {
 	return []api.Route{
-		api.OpStatus.By(c.status), api.OpWorkers.By(c.workers), api.OpDescribe.By(c.describe), api.OpProgress.By(c.progress), api.OpExplain.By(c.explain),
+		api.OpStatus.By(c.status), api.OpWorkers.By(c.workers), api.OpDescribe.By(c.describe), api.OpExplain.By(c.explain),
+		api.OpProgress.By(c.progress).Watchable(c.watchConfig),
 		api.OpApps.By(c.configured), api.OpSet.By(c.set), api.OpLeave.By(c.leave), api.OpForceLeave.By(c.forceLeave),
 	}
 }
