@@ -101,9 +101,7 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 				c.say("warning: %s leaves %s, and the files that it keeps there do not move with it", app.Name, node)
 			}
 		}
-		if app.Order == spec.OrderRestart { // it held for one release
-			app.Order = spec.OrderStartFirst
-		}
+		app.Order = app.Order.Lasting()
 		if req.Apps, before[old.Name] = append(req.Apps, app), old; old.ProjectName() != req.Project {
 			req.Project = ""
 		}

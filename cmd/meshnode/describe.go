@@ -179,11 +179,7 @@ func specTable(a spec.App, s api.AppStatus) string {
 		row("secret variables", listOrDash(slices.Sorted(maps.Keys(a.Process.SecretEnv))))
 	}
 	row("waits for ready", yesNo(a.WaitReady))
-	order := a.Order
-	if order == spec.OrderRestart { // of the present release alone
-		order = spec.OrderStartFirst
-	}
-	row("replaced", string(order))
+	row("replaced", string(a.Order.Lasting()))
 	row("time limits", fmt.Sprintf("listen %s, drain %s, kill %s",
 		humanSeconds(a.Timeouts.Listen), humanSeconds(a.Timeouts.Drain), humanSeconds(a.Timeouts.Kill)))
 	if a.Namespace != "" {

@@ -171,9 +171,7 @@ func planText(plan []planned) string {
 
 // differences returns the keys in which two apps differ, sorted, without those that no file sets.
 func differences(old, app spec.App) []difference {
-	if old.Order == spec.OrderRestart { // of one release alone
-		old.Order = spec.OrderStartFirst
-	}
+	old.Order = old.Order.Lasting()
 	old.Standing, old.Stopped, old.Name, old.Process.Typed = app.Standing, app.Stopped, app.Name, app.Process.Typed
 	out := []difference{}
 	for _, d := range spec.Diff(old, app) {

@@ -48,9 +48,7 @@ func restoring(have, from *spec.Cluster) restoration {
 		}
 		app, _ := from.For(kept, "") // what reads snapshots has checked that it is there
 		app.Standing = spec.Standing{Modified: old.Modified, Learned: old.Learned}
-		if app.Order == spec.OrderRestart { // of one release alone
-			app.Order = spec.OrderStartFirst
-		}
+		app.Order = app.Order.Lasting()
 		r.want[name] = app
 		r.apps = append(r.apps, compare(old, app, known))
 	}

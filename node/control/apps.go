@@ -198,9 +198,7 @@ func (c *apps) reload(ctx context.Context, r api.Request, in api.ReloadRequest) 
 
 // ordered is the order of a new release when the app has one and the operator asks for another, this time only; "" asks for the app's own.
 func ordered(own, asked spec.Order) spec.Order {
-	if own == spec.OrderRestart {
-		own = spec.OrderStartFirst
-	}
+	own = own.Lasting()
 	if own == spec.OrderStartFirst && asked == spec.OrderStopFirst {
 		return spec.OrderRestart
 	}

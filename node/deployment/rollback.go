@@ -67,9 +67,8 @@ func undoOf(project string, c *spec.Cluster) []spec.Undo {
 func Former(past, now spec.App) spec.App {
 	back := past.Clone().Scaled(now)
 	back.Standing, back.Bundle = now.Standing, back.Bundle.Sharing(now.Bundle)
-	if back.Stopped = false; back.Order == spec.OrderRestart {
-		back.Order = spec.OrderStartFirst
-	}
+	back.Stopped = false
+	back.Order = back.Order.Lasting()
 	kept := []string{spec.WorkersOverride, spec.TotalOverride, spec.PinnedOverride, spec.ServersOverride}
 	for _, name := range slices.Sorted(maps.Keys(now.Process.SecretEnv)) {
 		_, secret := past.Process.SecretEnv[name]

@@ -267,9 +267,7 @@ func rollBackItem(next *spec.Cluster, item *spec.Item) {
 	if item.Before.Placement.Pinned && moves(*item) { // its files are where it was
 		back.Placed = item.Before.Placed
 	}
-	if back.Order == spec.OrderRestart {
-		back.Order = spec.OrderStartFirst
-	}
+	back.Order = back.Order.Lasting()
 	if item.Role != "" && back.Step.IsZero() && back.LooksLikeStep() {
 		back.Step.State = spec.Skipped
 	}

@@ -71,9 +71,7 @@ func refuse(next *spec.Cluster, r *Refuse) (*spec.App, error) {
 	}
 	back := stable.App.Scaled(app)
 	back.Newest = max(app.Newest, app.Release)
-	if back.Order == spec.OrderRestart {
-		back.Order = spec.OrderStartFirst // it was asked for once, and that is over
-	}
+	back.Order = back.Order.Lasting()
 	app.Rollout = spec.Rollout{}
 	next.History = maps.Clone(next.History)
 	next.History[r.App] = slices.DeleteFunc(slices.Clone(next.History[r.App]), func(p spec.Past) bool { return p.App.Release == back.Release })

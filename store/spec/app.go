@@ -34,6 +34,14 @@ const (
 	OrderRestart Order = "restart"
 )
 
+// Lasting is the order that holds after the present release.
+func (o Order) Lasting() Order {
+	if o == OrderRestart {
+		return OrderStartFirst
+	}
+	return o
+}
+
 // Limits on one app. They bound what a node keeps in memory and on disk for it.
 const (
 	// MaxWorkers is the largest number of workers per node.

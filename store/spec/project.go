@@ -62,9 +62,7 @@ func InStage(a App, stage string) App {
 
 // SameSettings reports whether changing a into b would change nothing. Who deployed the same files is no change.
 func (a App) SameSettings(b App) bool {
-	if a.Order == OrderRestart { // it holds for one release
-		a.Order = OrderStartFirst
-	}
+	a.Order = a.Order.Lasting()
 	if !a.SameProcess(b) {
 		return false
 	}
