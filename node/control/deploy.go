@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -78,8 +79,9 @@ func (c *apps) reportsForDeployment(ctx context.Context, apps []spec.App) (map[s
 	if err != nil {
 		return nil, err
 	}
-	inUse := len(c.cluster.State().Deployments) > 0
-	for name, m := range c.cluster.Members() {
+	inUse, members := len(c.cluster.State().Deployments) > 0, c.cluster.Members()
+	for _, name := range slices.Sorted(maps.Keys(members)) { // the same command names the same server
+		m := members[name]
 		// A server that is down would halt at the record when it returns.
 		older := m.Status == mesh.Failed && m.Version != c.cluster.Version && !inUse
 		if l, answered := all[name]; older || answered && (l.Server == nil || l.Server.Frames < fsm.VersionOfDeployments) {
