@@ -46,8 +46,10 @@ test-all: format ## all tests of CI; as root, and installs what they need
 	NODE_EXTRA_CA_CERTS= CGO_ENABLED=$$cgo $(GO) test $$race -trimpath -p 4 -vet=off -shuffle=on -timeout=$(TIMEOUT) \
 	  ./node/supervisor ./node/certs $(call packagesBut,$(SUITES) ./e2e/smoke $(SERIAL)) || status=1; \
 	$(TEST) -shuffle=on -timeout=$(TIMEOUT) $(SERIAL) || status=1; \
-	$(TEST) -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -p 1 -v ./e2e/smoke $(SUITES) || status=1; \
-	{ set +x; } 2>/dev/null; if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
+	mkdir -p bin; rm -f bin/suites.passed; \
+	{ $(TEST) -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -p 1 -v ./e2e/smoke $(SUITES) && touch bin/suites.passed; } | tee bin/suites.log; \
+	{ set +x; } 2>/dev/null; [ -e bin/suites.passed ] || { status=1; .ci/failures bin/suites.log; }; \
+	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	exit $$status
 
 suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
