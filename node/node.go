@@ -220,11 +220,12 @@ func (n *Node) openPlane(context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.closeLater("shared files", files.Close)
 	exits := &control.Exits{}
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper, Changed: n.reportSoon, OnExit: exits.Add,
 		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
-		Located: files.Located,
-		TLS:     dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified, Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
+		Located: files.Located, Files: files,
+		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified, Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
 	if err != nil {
 		return err
 	}
@@ -248,6 +249,7 @@ func (n *Node) openPlane(context.Context) error {
 // openDelivery opens the files of what is deployed. Who runs what is the workers' to say, which need them first.
 func (n *Node) openDelivery() (*delivery.Delivery, error) {
 	return delivery.Open(delivery.Options{Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Logger: n.log,
+		Config:  n.cluster.State,
 		Given:   func(app spec.App) int { return n.workers.Given(app) },
 		Holds:   func(app spec.App) bool { return n.workers.Holds(app) },
 		Running: func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }})

@@ -127,6 +127,9 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 				warnOfSameValues(ctx, c, client, now, stage)
 			}
 		}
+		if err := p.CheckSharedFiles(req.Apps); err != nil {
+			return &usageError{err: err}
+		}
 		if p.File != "" && f.file.only == "" {
 			p.WarnOfLeftApps(ctx, client)
 		}

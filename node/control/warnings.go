@@ -45,6 +45,7 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 	out = append(out, c.refusedWarnings(l, scope)...)
 	out = append(out, c.leaseWarnings(scope)...)
 	out = append(out, c.o.Certificates()...)
+	out = append(out, c.o.Workers.Files.Warnings()...)
 	slices.SortFunc(out, func(a, b api.Warning) int { return strings.Compare(a.What, b.What) })
 	return out
 }

@@ -43,6 +43,8 @@ type Options struct {
 	Vacant func(ctx context.Context, app, key string) bool
 	// Located is a text of an app with the paths of its files on this server.
 	Located func(app spec.App, text string) string
+	// Files hands shared paths from worker to worker.
+	Files supervisor.FileKeeper
 	// TLS speaks with the clients of sites.
 	TLS TLS
 	// Cookies are the keys of the cookies that lead clients to their workers, the one that makes them first; none where there is no cluster key.
@@ -109,7 +111,7 @@ func Open(o Options) (*Plane, error) {
 	p.learner.listens = p.routes.listened
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: o.Folder, Node: p.cluster.Node, NodeID: p.cluster.ID, Preload: preload, Keeper: o.Keeper, Cgroups: true,
 		Router: p.routes, Tie: p.tie, Clients: p.clientsOf, Owner: p.routes.owner, OnLoad: p.routes.load, OnExit: o.OnExit,
-		Service: serviceHooks(p.routes), Logger: p.log, Metrics: o.Metrics})
+		Files: o.Files, Service: serviceHooks(p.routes), Logger: p.log, Metrics: o.Metrics})
 	if k := procfs.KillOrphans(p.cluster.ID, p.Supervisor.Adopt(kept)); k > 0 {
 		p.log.Warn("ended processes that a former run of this node left behind", "count", k)
 	}

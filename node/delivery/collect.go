@@ -77,6 +77,7 @@ func (d *Delivery) needed(c *spec.Cluster) (folders map[string]bool, bundles []b
 			}
 		}
 	}
+	d.handOvers.stillUsed(c, folders)
 	var bytes int64
 	for _, b := range old {
 		if bytes += b.Bytes; bytes <= keptBytes {

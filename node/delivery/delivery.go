@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
 	"meshnode/node/rights"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -29,6 +32,8 @@ type Options struct {
 	Holds func(spec.App) bool
 	// Running are the releases of an app that have processes here.
 	Running func(app string) []uint64
+	// Config is the configuration as this server has it.
+	Config func() *spec.Cluster
 }
 
 // Delivery has the files of what is deployed.
@@ -42,16 +47,14 @@ type Delivery struct {
 
 	mu      sync.Mutex
 	parcels map[string]*parcel // by the path of their folder
+	making  map[string]*parcel // the latest that works on each folder, also if it is cancelled
 
 	collector *collector
+	handOvers *handOvers
 	deployed  spec.Selection
 
-	sharing  sync.Mutex // sharing is held while shared paths are moved, and guards what follows.
-	sharedBy struct {
-		of  *spec.Cluster
-		all []sharer
-	}
-	troubled map[string]string // troubled are the errors that were told, by path.
+	noticing sync.Mutex
+	notices  leftNotices
 }
 
 // Names in the data folder.
@@ -72,7 +75,8 @@ func Open(o Options) (*Delivery, error) {
 		return nil, fmt.Errorf("open the files of releases: %w", err)
 	}
 	d := &Delivery{o: o, depot: depot, log: o.Logger.Named("delivery"), rate: rate.NewLimiter(rate.Inf, leastPiece), places: make(chan struct{}, maxGiven),
-		arrived: make(chan struct{}, 1), parcels: make(map[string]*parcel), troubled: make(map[string]string)}
+		arrived: make(chan struct{}, 1), parcels: make(map[string]*parcel), making: make(map[string]*parcel)}
+	d.handOvers = &handOvers{d: d, usages: make(map[string]*usage), watched: make(map[string]string)}
 	d.collector = &collector{Delivery: d, donors: make(map[string]bool)}
 	return d, nil
 }
@@ -88,21 +92,12 @@ func (d *Delivery) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { d.collector.keepTidy(ctx) })
-	shared := time.NewTimer(0)
-	defer shared.Stop()
-	changes := d.o.Cluster.Store.Watch(ctx)
-	for {
-		select {
-		case c, open := <-changes:
-			if !open {
-				return
-			}
-			d.follow(ctx, c, &work)
-		case <-shared.C:
-			shared.Reset(d.bring("", ""))
-		case <-ctx.Done():
-			return
-		}
+	folders, _ := filepath.Glob(filepath.Join(d.o.Folder, releasesFolder, "*", "*"))
+	for _, folder := range folders { // that also begins to watch their shared files
+		d.handOvers.report(d.handOvers.update(folder, func(*usage) error { return nil }))
+	}
+	for c := range d.o.Cluster.Store.Watch(ctx) {
+		d.follow(ctx, c, &work)
 	}
 }
 
@@ -122,7 +117,9 @@ func (d *Delivery) follow(ctx context.Context, c *spec.Cluster, work *sync.WaitG
 			p.state.Ready = unpacked.state.Ready && unpacked.state.Total > 0
 		}
 		if d.parcels[dir] = p; !p.state.Ready {
-			work.Go(func() { p.run(inner) })
+			before := d.making[dir]
+			d.making[dir], p.done = p, make(chan struct{})
+			work.Go(func() { p.runAfter(inner, before) })
 		}
 	}
 	for name, app := range d.deployedIn(c) {
@@ -156,10 +153,16 @@ func (d *Delivery) Prepared(app spec.App) (_ spec.App, ok bool) {
 		return app, true
 	}
 	dir := d.folder(app)
-	if len(app.Bundle.SharedPaths) > 0 {
-		d.bring(app.Bundle.Project, dir)
-	}
 	return app.Moved(spec.InRelease, dir).Moved(spec.InShared, d.shared(app)), exists(dir)
+}
+
+// Files says where an app's files are on this server; zero for one that is not deployed.
+func (d *Delivery) Files(app spec.App) supervisor.Files {
+	if app.Bundle.IsZero() {
+		return supervisor.Files{}
+	}
+	return supervisor.Files{Folder: d.folder(app), Bundle: app.Bundle.Name, Shared: slices.Clone(app.Bundle.SharedPaths),
+		AppDir: strings.TrimPrefix(strings.TrimPrefix(app.Dir, spec.InRelease), "/")}
 }
 
 // Located is a text of an app with the paths of its files on this server.

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,10 +20,12 @@ import (
 
 func opened(t *testing.T) *Delivery {
 	t.Helper()
-	d, err := Open(Options{Folder: t.TempDir(), Cores: 2, Cluster: &cluster.View{Node: "a"}, Logger: hclog.NewNullLogger(), Given: func(spec.App) int { return 1 }, Holds: func(spec.App) bool { return true }, Running: func(string) []uint64 { return nil }})
+	d, err := Open(Options{Folder: t.TempDir(), Cores: 2, Cluster: &cluster.View{Node: "a"}, Logger: hclog.NewNullLogger(), Given: func(spec.App) int { return 1 }, Holds: func(spec.App) bool { return true }, Running: func(string) []uint64 { return nil },
+		Config: func() *spec.Cluster { return &spec.Cluster{} }})
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = d.Close() })
 	return d
 }
 
@@ -41,8 +42,8 @@ func write(t *testing.T, path, text string) {
 
 func deployed(b spec.Bundle) spec.App { return spec.App{Name: "shop", Care: spec.Care{Bundle: b}} }
 
-// packed brings a folder into the depot, as a deploy does, and unpacks it.
-func packed(t *testing.T, d *Delivery, files map[string]string) release {
+// packed brings a folder into the depot, as a deploy does.
+func packed(t *testing.T, d *Delivery, files map[string]string) bundle.Name {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -62,105 +63,7 @@ func packed(t *testing.T, d *Delivery, files map[string]string) release {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := release{dir: filepath.Join(t.TempDir(), "release"), bundle: r.Name}
-	if err := d.depot.Unpack(t.Context(), r.Name, bundle.Target{Dir: out.dir, Owner: -1, Processors: 1}); err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
-// TestSharedPaths moves what a running release has written to where the next ones find it too, and takes nothing from the one that runs.
-func TestSharedPaths(t *testing.T) {
-	d := opened(t)
-	old, next := t.TempDir(), t.TempDir()
-	write(t, filepath.Join(old, "uploads/1.jpg"), "picture")
-	write(t, filepath.Join(old, "data/app.db"), "rows")
-	write(t, filepath.Join(next, "uploads/.keep"), "")
-	write(t, filepath.Join(next, "fresh/first"), "came with it")
-	running, err := os.OpenFile(filepath.Join(old, "data/app.db"), os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer running.Close()
-	p := &parcel{d: d, app: deployed(spec.Bundle{Name: strings.Repeat("0", 64), Project: "shop", SharedPaths: []string{"uploads", "data/app.db", "fresh", "none/yet", "later.db"}})}
-	if err := p.link(next, old, -1, -1); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := running.WriteString(", more"); err != nil {
-		t.Fatal(err)
-	}
-	write(t, filepath.Join(old, "uploads/2.jpg"), "another")
-	write(t, filepath.Join(next, "later.db"), "made by the app")
-	third := t.TempDir()
-	if err := p.link(third, next, -1, -1); err != nil {
-		t.Fatal(err)
-	}
-	for _, dir := range []string{old, next, third} {
-		for name, want := range map[string]string{"uploads/1.jpg": "picture", "uploads/2.jpg": "another", "data/app.db": "rows, more", "fresh/first": "came with it", "later.db": "made by the app"} {
-			if dir == old && (strings.HasPrefix(name, "fresh") || name == "later.db") {
-				continue // it never had them
-			}
-			if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(got) != want {
-				t.Errorf("%s: %q, %v", name, got, err)
-			}
-		}
-		if info, err := os.Stat(filepath.Join(dir, "none/yet")); dir != old && (err != nil || !info.IsDir()) {
-			t.Errorf("a folder that nobody has yet: %v", err)
-		}
-	}
-}
-
-// TestSharedPathsBehindLinks lets no link of an app's user have anything moved, made or given away that is not theirs.
-func TestSharedPathsBehindLinks(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files to other users")
-	}
-	const user = 40001
-	d := opened(t)
-	old, next, own := t.TempDir(), t.TempDir(), t.TempDir()
-	write(t, filepath.Join(own, "keep"), "root's")
-	write(t, filepath.Join(next, "cfg/keep"), "came with it")
-	p := &parcel{d: d, app: deployed(spec.Bundle{Name: strings.Repeat("0", 64), Project: "shop", SharedPaths: []string{"cfg/keep", "data/deep"}})}
-	for _, at := range []string{filepath.Join(old, "cfg"), filepath.Join(d.shared(p.app), "data")} {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.Symlink(own, at), os.Lchown(at, user, user)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	share := func(path string) error {
-		p.app.Bundle.SharedPaths = []string{path}
-		return p.link(next, old, user, user)
-	}
-	if err := share("cfg/keep"); err != nil {
-		t.Error(err)
-	}
-	if got, err := os.ReadFile(filepath.Join(next, "cfg/keep")); string(got) != "came with it" || err != nil {
-		t.Errorf("%q, %v", got, err)
-	}
-	if err := share("data/deep"); !errors.Is(err, os.ErrPermission) {
-		t.Error(err)
-	}
-	left, err := os.ReadDir(own)
-	if err != nil || len(left) != 1 || left[0].Type() != 0 {
-		t.Errorf("%v, %v", left, err)
-	}
-}
-
-// TestLostFiles names what the next release does not have, and nothing that came with the last, is shared, or is of no use.
-func TestLostFiles(t *testing.T) {
-	d := opened(t)
-	r := packed(t, d, map[string]string{"server.js": "x", "config.json": "{}", "public/a.css": "a"})
-	if lost := d.lost(r, nil); len(lost) > 0 {
-		t.Errorf("nothing was written: %v", lost)
-	}
-	for _, name := range []string{"uploads/1", "uploads/2", "shared/1", "logs/app.log", ".next/cache/x", "app.pid", "db.sqlite"} {
-		write(t, filepath.Join(r.dir, name), "x")
-	}
-	write(t, filepath.Join(r.dir, "config.json"), `{"changed": true}`)
-	lost := d.lost(r, []string{"shared"})
-	slices.Sort(lost)
-	if got := fmt.Sprint(lost); got != "[config.json db.sqlite uploads/ (2 files)]" {
-		t.Errorf("%s", got)
-	}
+	return r.Name
 }
 
 // TestNeededReleases keeps what runs, what is gone back to, and a few more, and removes the folders and pieces of all others.
@@ -251,7 +154,7 @@ func TestWantedChunks(t *testing.T) {
 func TestDamagedChunk(t *testing.T) {
 	d := opened(t)
 	r := packed(t, d, map[string]string{"app.js": "serve()"})
-	_, index, err := d.depot.Open(r.bundle)
+	_, index, err := d.depot.Open(r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,104 +1,147 @@
 package delivery
 
 import (
+	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
-	"meshnode/node/rights"
-	"meshnode/store/spec"
+	"meshnode/node/api"
+	"meshnode/node/supervisor"
 )
 
-// What an app has written into the folder of a release is removed with the folder, unless the operator saw the warning and named it in shared_paths. So it is kept when the folder is
-// removed, for whoever misses it later.
-
-// leftFolder is where, in the data folder: by project and release.
+// leftFolder keeps what apps have written and no release shows any more, in the data folder: by project and release.
 const leftFolder = "left"
 
-// leave takes the files out of a folder that is to be removed that an app has written there.
-func (d *Delivery) leave(c *spec.Cluster, dir string) {
-	r, shared, ok := d.madeOf(c, dir)
-	if !ok {
-		return
+// maxNotices is how many paths of leftFolder status names at most.
+const maxNotices = 16
+
+// leftNotices are what the operator should know of leftFolder. The delivery's noticing lock guards them.
+type leftNotices struct {
+	superseded []string
+	bytes      int64
+}
+
+// keepLeft moves a file or folder to leftFolder under a name that is free, and returns that.
+func (d *Delivery) keepLeft(from, folder, rel string) (string, error) {
+	to := filepath.Join(d.beside(folder, leftFolder), rel)
+	for n := 2; exists(to); n++ {
+		to = filepath.Join(fmt.Sprint(d.beside(folder, leftFolder), "-", n), rel)
 	}
-	to := d.beside(dir, leftFolder)
-	kept := 0
-	for _, rel := range d.written(r, shared) {
-		if err := moveOut(filepath.Join(r.dir, rel), filepath.Join(to, rel)); err != nil {
-			d.log.Warn("a file that an app wrote into a former release cannot be kept", "path", filepath.Join(r.dir, rel), "err", err)
-			continue
+	return to, errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), moveOut(from, to))
+}
+
+// keepSuperseded returns a function that keeps a home which gives way to the version of a release's folder.
+func (d *Delivery) keepSuperseded(folder string) func(home string) error {
+	return func(home string) error {
+		rel := strings.TrimPrefix(home, filepath.Dir(d.beside(folder, sharedFolder))+"/")
+		to, err := d.keepLeft(home, folder, rel)
+		if err == nil {
+			d.noteSuperseded(to)
 		}
-		kept++
-	}
-	if kept > 0 {
-		d.log.Info("files that an app wrote into a former release are kept", "path", to, "count", kept)
+		return err
 	}
 }
 
-// moveOut moves a file of an app to the node's own ground.
-func moveOut(from, to string) error {
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-		return err
+func (d *Delivery) noteSuperseded(path string) {
+	d.log.Warn("a shared path had two versions, and the one that gave way is kept", "path", path)
+	d.noticing.Lock()
+	defer d.noticing.Unlock()
+	if d.notices.superseded = slices.DeleteFunc(d.notices.superseded, isGone); len(d.notices.superseded) < maxNotices {
+		d.notices.superseded = append(d.notices.superseded, path)
 	}
-	in, err := rights.OpenFolder(filepath.Dir(from), 0)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	into, err := rights.OpenFolder(filepath.Dir(to), 0)
-	if err != nil {
-		return err
-	}
-	defer into.Close()
-	if !in.Trusted() {
-		return fs.ErrPermission
-	}
-	return in.Move(filepath.Base(from), into, filepath.Base(to))
 }
 
-// madeOf finds the release of a retired folder.
-func (d *Delivery) madeOf(c *spec.Cluster, dir string) (r release, shared []string, ok bool) {
-	for name, app := range d.deployedIn(c) {
-		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
-			if past.App.Bundle.IsZero() || d.folder(past.App) != dir {
-				continue
-			}
-			r, ok = releaseIn(dir+retiredSuffix, past.App)
-			return r, past.App.Bundle.SharedPaths, ok
+func isGone(path string) bool { return !exists(path) }
+
+// rescuer returns a function that keeps the written files of what a link has replaced at the path inside.
+func (d *Delivery) rescuer(s *place, f supervisor.Files, inside string) func(name string) error {
+	return func(name string) (err error) {
+		if !has(s.in, name) {
+			return nil
 		}
-	}
-	return r, nil, false
-}
-
-// clearLeft removes the oldest of what was left, once all of it is more than is kept of former releases.
-func (d *Delivery) clearLeft() {
-	type left struct {
-		dir   string
-		time  int64
-		bytes int64
-	}
-	var all []left
-	dirs, _ := filepath.Glob(filepath.Join(d.o.Folder, leftFolder, "*", "*"))
-	for _, dir := range dirs {
-		one := left{dir: dir}
-		_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, _ error) error { // what cannot be read counts for nothing
-			if entry == nil || !entry.Type().IsRegular() {
-				return nil
-			}
-			if info, err := entry.Info(); err == nil {
-				one.bytes, one.time = one.bytes+info.Size(), max(one.time, info.ModTime().Unix())
+		isWritten := d.writtenIn(f)
+		return eachFile(s.in, []string{name}, "", func(found string, at time.Time) error {
+			if rel := inside + strings.TrimPrefix(found, name); isWritten(rel, at) {
+				to, err := d.keepLeft(filepath.Join(s.in.Path(), found), f.Folder, rel)
+				if err != nil {
+					return err
+				}
+				d.noteSuperseded(to)
 			}
 			return nil
 		})
-		all = append(all, one)
 	}
-	slices.SortFunc(all, func(a, b left) int { return int(b.time - a.time) })
-	var sum int64
-	for _, one := range all {
-		if sum += one.bytes; sum > keptBytes {
-			d.log.Warn("old files that apps wrote into former releases are removed", "path", one.dir)
-			_ = os.RemoveAll(one.dir) // the next round tries again
+}
+
+// leave takes the files that an app has written out of a retired folder.
+func (d *Delivery) leave(f supervisor.Files) error {
+	files, err := d.written(f, f.Folder+retiredSuffix)
+	for _, rel := range files {
+		_, failed := d.keepLeft(filepath.Join(f.Folder+retiredSuffix, rel), f.Folder, rel)
+		err = errors.Join(err, failed)
+	}
+	if len(files) > 0 {
+		d.log.Info("files that an app wrote into a former release are kept", "path", d.beside(f.Folder, leftFolder), "count", len(files))
+	}
+	return err
+}
+
+// moveOut moves a file or folder of an app, but not through a link of the app's user.
+func moveOut(from, to string) error {
+	return withPlace(filepath.Dir(from), filepath.Base(from), to, func(s *place) error { return s.in.Move(s.name, s.keeps, s.kept) })
+}
+
+// clearLeft removes the oldest of what was left, once all of it is more than is kept of former releases. The newest always stays.
+func (d *Delivery) clearLeft() {
+	dirs, _ := filepath.Glob(filepath.Join(d.o.Folder, leftFolder, "*", "*"))
+	made := make(map[string]time.Time)
+	for _, dir := range dirs {
+		if info, err := os.Lstat(dir); err == nil {
+			made[dir] = info.ModTime()
 		}
 	}
+	slices.SortFunc(dirs, func(a, b string) int { return made[b].Compare(made[a]) })
+	var sum int64
+	for i, dir := range dirs {
+		if sum += sizeOf(dir); sum > keptBytes && i > 0 {
+			d.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
+			_ = os.RemoveAll(dir) // the next round tries again
+		}
+	}
+	d.noticing.Lock()
+	defer d.noticing.Unlock()
+	d.notices.bytes = sum
+}
+
+func sizeOf(dir string) (bytes int64) {
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, _ error) error { // what cannot be read counts for nothing
+		if entry != nil && entry.Type().IsRegular() {
+			if info, err := entry.Info(); err == nil {
+				bytes += info.Size()
+			}
+		}
+		return nil
+	})
+	return bytes
+}
+
+// Warnings name the versions of shared files that gave way, and say when leftFolder is nearly full.
+func (d *Delivery) Warnings() (out []api.Warning) {
+	d.noticing.Lock()
+	defer d.noticing.Unlock()
+	for _, path := range slices.DeleteFunc(slices.Clone(d.notices.superseded), isGone) {
+		out = append(out, api.Warning{What: fmt.Sprintf("a shared path on %s had two versions; the one that gave way is %s", d.o.Cluster.Node, path),
+			Remedy: "take from it what you need, and remove it"})
+	}
+	if d.notices.bytes > keptBytes/5*4 {
+		out = append(out, api.Warning{What: fmt.Sprintf("apps have left %d MiB in former releases on %s; above %d MiB the oldest files are removed",
+			d.notices.bytes>>20, d.o.Cluster.Node, keptBytes>>20),
+			Remedy: "take what you need from " + filepath.Join(d.o.Folder, leftFolder) + " and empty it; list what is to stay in shared_paths"})
+	}
+	return out
 }

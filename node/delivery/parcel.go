@@ -28,8 +28,8 @@ type parcel struct {
 	d      *Delivery
 	app    spec.App // app is one that runs on it.
 	dir    string
-	packed bool     // packed: no folder is made of it.
-	was    spec.App // was is the app as it runs until then; zero = it did not, or on other files.
+	packed bool // packed: no folder is made of it.
+	done   chan struct{}
 	cancel context.CancelFunc
 	state  api.Delivery
 }
@@ -41,6 +41,19 @@ const (
 	// packedAgain is lastAgain where no worker waits for the files.
 	packedAgain = 5 * time.Minute
 )
+
+// runAfter waits for the end of a cancelled attempt at the same folder, which may still rename it, and then runs.
+func (p *parcel) runAfter(ctx context.Context, before *parcel) {
+	if before != nil {
+		<-before.done
+	}
+	p.run(ctx)
+	p.d.mu.Lock()
+	defer p.d.mu.Unlock()
+	if close(p.done); p.d.making[p.dir] == p {
+		delete(p.d.making, p.dir)
+	}
+}
 
 // run makes the folder, and tries for as long as it is wanted.
 func (p *parcel) run(ctx context.Context) {
@@ -93,7 +106,7 @@ func (p *parcel) make(ctx context.Context) error {
 		return err
 	}
 	root, err := p.fetch(ctx, name)
-	if err != nil || p.packed {
+	if err != nil || p.packed || exists(p.dir) {
 		return err
 	}
 	if unfit := root.Unfit(runtime.GOOS+"/"+runtime.GOARCH, nodeVersion(ctx, root)); len(unfit) > 0 {
@@ -109,18 +122,26 @@ func (p *parcel) make(ctx context.Context) error {
 	if err := os.MkdirAll(filepath.Dir(p.dir), passable); err != nil {
 		return err
 	}
-	p.was = p.before()
-	former := p.former()
-	if lost := p.d.lost(former, p.app.Bundle.SharedPaths); len(lost) > 0 {
+	former, err := p.d.handOvers.beginUnpacking(p.app.Name, p.dir)
+	if err != nil {
+		return err
+	}
+	if former.Folder != "" {
+		lost := p.d.lost(former, p.app.Bundle.SharedPaths)
 		p.set(func(s *api.Delivery) { s.Lost = lost })
 	}
-	donors, done := p.d.collector.donorsOf(p.app.Bundle.Project, former.dir)
+	donors, done := p.d.collector.donorsOf(p.app.Bundle.Project, former.Folder)
 	defer done()
 	// Half of the processors are left to those who serve.
 	return p.d.depot.Unpack(ctx, name, bundle.Target{Dir: p.dir, Owner: owner, Group: group, Processors: max(p.d.o.Cores/2, 1),
 		Ledger: p.d.beside(p.dir, ledgersFolder), Donors: donors,
 		Finish: func(dir string) error {
-			return errors.Join(settleEnvironments(dir, p.dir), p.link(dir, former.dir, owner, group))
+			err := errors.Join(settleEnvironments(dir, p.dir), openShared(p.d.shared(p.app), owner, group))
+			for _, name := range p.app.Bundle.SharedPaths { // refused before any worker is replaced
+				_, outside := resolved(dir, name)
+				err = errors.Join(err, outside)
+			}
+			return err
 		}})
 }
 
@@ -173,41 +194,4 @@ func (d *Delivery) shared(app spec.App) string {
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)
-}
-
-// release is a folder that is here, and what it was made of.
-type release struct {
-	dir    string
-	bundle bundle.Name
-}
-
-// before finds the app as it runs now, or ran last, on files of the same project.
-func (p *parcel) before() spec.App {
-	c := p.d.o.Cluster.State()
-	past, ok := c.Past(p.app.Name, c.Apps.Named(p.app.Name).Rollout.Stable)
-	if !ok {
-		past, ok = c.Served(p.app.Name)
-	}
-	if !ok || past.App.Bundle.IsZero() || past.App.Bundle.Project != p.app.Bundle.Project {
-		return spec.App{}
-	}
-	return past.App
-}
-
-// former is the release of that; zero where its files are not here, or the same.
-func (p *parcel) former() release {
-	if p.was.Name == "" {
-		return release{}
-	}
-	r, ok := releaseIn(p.d.folder(p.was), p.was)
-	if !ok || r.dir == p.dir {
-		return release{}
-	}
-	return r
-}
-
-// releaseIn is the release of an app in a folder, if it is there.
-func releaseIn(dir string, app spec.App) (release, bool) {
-	name, err := bundle.ParseName(app.Bundle.Name)
-	return release{dir: dir, bundle: name}, err == nil && exists(dir)
 }

@@ -11,6 +11,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/bundle"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -52,7 +53,6 @@ func (d *collector) keepTidy(ctx context.Context) {
 				due = time.After(tidyAfter)
 			}
 		case <-tick.C:
-			d.bring("", "")
 			d.collect(d.o.Cluster.State())
 		}
 	}
@@ -69,7 +69,6 @@ func (d *collector) tidy() (done bool) {
 			done = false
 			continue
 		}
-		d.bring(app.Bundle.Project, "")
 		if dir := d.folder(app); d.retire(dir) {
 			d.remove(c, dir)
 		}
@@ -126,11 +125,14 @@ func (d *collector) arriving(project string) bool {
 func (d *collector) wanted(dir string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.parcels[dir] != nil
+	return d.parcels[dir] != nil || d.making[dir] != nil
 }
 
-// retire renames a folder, unless a rollback has just asked for it. It reports whether it did.
+// retire renames a folder, unless a rollback has just asked for it or it still has a shared file. It reports whether it did.
 func (d *collector) retire(dir string) bool {
+	if d.handOvers.update(dir, d.handOvers.collectReplaced) != nil {
+		return false
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.parcels[dir] == nil && os.Rename(dir, dir+retiredSuffix) == nil
@@ -138,9 +140,24 @@ func (d *collector) retire(dir string) bool {
 
 // remove removes a retired folder, and keeps what the app has written there. The caller holds collecting.
 func (d *collector) remove(c *spec.Cluster, dir string) {
-	d.leave(c, dir)
+	if err := d.leave(d.madeOf(c, dir)); err != nil {
+		d.log.Warn("a former release stays, because a file that an app wrote there cannot be kept", "path", dir, "err", err)
+		return
+	}
 	d.removeAll(dir + retiredSuffix)
 	d.clearLedgers()
+}
+
+// madeOf finds the bundle of a folder, if the configuration still knows it.
+func (d *Delivery) madeOf(c *spec.Cluster, dir string) supervisor.Files {
+	for name, app := range d.deployedIn(c) {
+		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
+			if f := d.Files(past.App); f.Folder == dir {
+				return f
+			}
+		}
+	}
+	return supervisor.Files{Folder: dir}
 }
 
 func (d *collector) removeAll(path string) {
@@ -175,7 +192,6 @@ func (d *collector) donorsOf(project, running string) (donors []bundle.Donor, do
 	defer d.collecting.Unlock()
 	c := d.o.Cluster.State()
 	unneeded := d.unneeded(c)
-	d.bring(project, "")
 	for _, app := range unneeded {
 		dir := d.folder(app)
 		if app.Bundle.Project != project || dir == running || !d.retire(dir) {
@@ -198,7 +214,6 @@ func (d *collector) makeRoom(dir string, bytes int64) error {
 	if roomFor(dir, bytes) == nil {
 		return nil
 	}
-	d.bring("", "")
 	c := d.o.Cluster.State()
 	d.collect(c)
 	if roomFor(dir, bytes) == nil {

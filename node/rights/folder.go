@@ -252,6 +252,9 @@ func (d *Folder) RemoveEmpty(name string) error {
 	return d.fail("remove", name, d.as.Do(func() error { return unix.Unlinkat(d.fd, name, unix.AT_REMOVEDIR) }))
 }
 
+// Path is the path by which the folder was opened.
+func (d *Folder) Path() string { return d.path }
+
 // Close closes the folder.
 func (d *Folder) Close() error { return unix.Close(d.fd) }
 

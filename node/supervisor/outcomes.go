@@ -104,6 +104,9 @@ func (s *slot) promote(p *process, unproven bool) {
 func (s *slot) onExit(p *process) {
 	s.procs.live--
 	s.serving.CompareAndSwap(p, nil)
+	if files := s.sup.o.Files; files != nil {
+		files.AfterExit(p.spec)
+	}
 	s.publish(func(st *Status) { st.LastExit = p.end.String() })
 	if s.sup.o.OnExit != nil {
 		s.sup.o.OnExit(p.lastWord())

@@ -84,6 +84,11 @@ func (s *slot) start(spec Spec) (*process, error) {
 		p.Uncaught = u.Addrs
 	}
 	p.calm = s.calm(spec)
+	if files := s.sup.o.Files; files != nil {
+		if err := files.BeforeStart(spec); err != nil {
+			return nil, fmt.Errorf("hand the shared paths over: %w", err)
+		}
+	}
 	path, err := p.prepare()
 	if err != nil {
 		return nil, err

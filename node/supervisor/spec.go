@@ -75,8 +75,25 @@ type Account struct {
 	Header       byte     // Header is the version of the PROXY protocol header that it is given before each connection; 0 = none.
 	Limits       Limits
 	AppID        uint64 // AppID tells the app from a deleted one of the same name; 0 in workers of older releases.
+	Files        Files
 
 	Embedded Embedded `json:"-"` // Embedded serves in place of a process; nil = the command is started.
+}
+
+// Files are the deployed files that a worker runs on. They are zero for an app that runs in place, and in workers of older releases.
+type Files struct {
+	Folder string   `json:"folder,omitempty"`
+	Bundle string   `json:"bundle,omitempty"`
+	AppDir string   `json:"app_dir,omitempty"` // AppDir is the app's folder within Folder.
+	Shared []string `json:"shared,omitempty"`  // Shared are the paths that outlast the release.
+}
+
+// FileKeeper is told of each process of a worker, in the slot's goroutine. It may block for its disk.
+type FileKeeper interface {
+	// BeforeStart is called directly before a process starts. An error is a failed start.
+	BeforeStart(Spec) error
+	// AfterExit is called when a process has ended, before the slot shows it.
+	AfterExit(Spec)
 }
 
 // Limits bound a worker; 0 = none.

@@ -35,6 +35,7 @@ type Options struct {
 	Owner   func(port int) (app string, ok bool)
 	OnLoad  func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. It may be nil.
 	OnExit  func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. It may be nil.
+	Files   FileKeeper                 // Files may be nil.
 	Service ServiceHooks
 	Logger  hclog.Logger
 	Metrics *metrics.Metrics // Metrics may be nil.

@@ -43,6 +43,9 @@ func (w *Workers) wantOf(c *spec.Cluster, app spec.App) reconcile.Want {
 	trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
 	app, _ = c.For(app, w.cluster.Node)
 	workers := w.Wanted(app)
+	if workers > 1 && w.holdsSharedFile(app, -1) { // one former worker serves while the others drain, and is replaced last
+		workers = 1
+	}
 	return reconcile.Want{App: app.Name, Workers: workers, Wave: app.WaveSize(workers), Release: app.Release, Stopped: app.Stopped,
 		Trial: trial}
 }
@@ -90,9 +93,14 @@ func (w *Workers) Do(s reconcile.Step) {
 		return // a later round starts it
 	}
 	order := orderOf(app, s.Slot, all)
-	if runsAlone(c, s, all) {
+	if w.holdsSharedFile(app, s.Slot) {
+		return // the end of that worker brings the next round
+	}
+	sharesFile, _ := w.Files.NeedsStopFirst(app)
+	if runsAlone(c, s, all) || sharesFile {
 		order = supervisor.StopFirst
 	}
+	started.Account.Files, started.Restart.Alone = w.Files.Files(app), started.Restart.Alone || sharesFile
 	w.ended.note(slotID{s.App, s.Slot}, app, all)
 	started.Restart.Asleep = waits(c, app, time.Now()) || w.ended.has(slotID{s.App, s.Slot}, app) || w.former.hasRun(app)
 	if !app.Step.IsZero() {
@@ -103,6 +111,28 @@ func (w *Workers) Do(s reconcile.Step) {
 		started.Restart.Asleep = turn == stepSleeps
 	}
 	w.plane.Supervisor.Start(s.Slot, started, order)
+}
+
+// holdsSharedFile reports whether a worker in another folder still uses a file that the app's release is to take over. The worker of
+// the slot except does not count, but a predecessor that drains there does.
+func (w *Workers) holdsSharedFile(app spec.App, except int) bool {
+	if app.Bundle.IsZero() {
+		return false
+	}
+	held := false
+	former := slices.DeleteFunc(w.plane.Supervisor.Releases(app.Name), func(release uint64) bool { return release == app.Release })
+	for _, s := range w.plane.Supervisor.StatusOf(app.Name) {
+		if s.Slot == except {
+			former = slices.DeleteFunc(former, func(release uint64) bool { return release == s.Release || release == s.Replacing })
+		} else if s.Release != app.Release { // also one that waits to be restarted
+			held = true
+		}
+	}
+	if !held && len(former) == 0 {
+		return false
+	}
+	_, moves := w.Files.NeedsStopFirst(app)
+	return moves
 }
 
 // runsAlone reports whether a slot runs a release that cannot run beside another one, whatever the next one can.

@@ -114,6 +114,14 @@ func ValidateShared(p string) error {
 	return nil
 }
 
+// LooksLikeFile guesses the type of a shared path that does not exist yet: one with an ending is a file.
+func LooksLikeFile(p string) bool {
+	return path.Ext(strings.TrimPrefix(path.Base(p), ".")) != "" || IsEnvFile(p)
+}
+
+// IsEnvFile reports whether a path is that of a file with variables, which apps only read.
+func IsEnvFile(p string) bool { return strings.HasPrefix(path.Base(p), ".env") }
+
 // within reports whether a path is a folder or in it.
 func within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 

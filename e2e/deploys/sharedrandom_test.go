@@ -1,0 +1,274 @@
+package deploys
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+	"meshnode/e2e/traffic"
+)
+
+var sharedSeed = flag.Uint64("shared-seed", 48, "the sequence of TestSharedPathsKeepEveryWrite")
+
+// store is an app of testdata/stores, and the writes that it has confirmed.
+type store struct {
+	name, keys   string
+	port         int
+	narrow, wide string // the two shared paths that cover its data
+	shared       string
+
+	mu        sync.Mutex
+	confirmed []string
+}
+
+// stores is a project that keeps data in three ways on one server.
+type stores struct {
+	suite.Shop
+	lab     *lab.Lab
+	random  *rand.Rand
+	all     []*store
+	atStop  string // the file in which notes confirms what it saves at the stop signal
+	version int
+}
+
+func newStores(t *testing.T) *stores {
+	t.Helper()
+	lab.NeedNode(t)
+	_, noLowdb := os.Stat(lab.App(t, "node_modules/lowdb/lib/node.js"))
+	if _, err := exec.LookPath("python3"); err != nil || noLowdb != nil {
+		t.Skip("needs python3 and lowdb: run .ci/setup")
+	}
+	l := lab.New(t, 1)
+	s := &stores{Shop: *shopOf(t, l.Cluster()[0]), lab: l, random: rand.New(rand.NewPCG(*sharedSeed, 1)),
+		atStop: fixture.WriteFile(t, filepath.Join(t.TempDir(), "confirmed"), ""), all: []*store{
+			{name: "notes", keys: "script: notes.mjs, instances: 1", port: 3000, narrow: "notes/db.json", wide: "notes"},
+			{name: "uploads", keys: "script: uploads.js, instances: 2", port: 3001, narrow: "public/uploads", wide: "public"},
+			{name: "rows", keys: "script: rows.py, interpreter: python3, instances: 2", port: 3002, narrow: "rows/app.db", wide: "rows"}}}
+	err := os.CopyFS(s.Dir, os.DirFS(lab.Path(t, "e2e/deploys/testdata/stores")))
+	for _, name := range []string{"node_modules/lowdb", "node_modules/steno"} {
+		err = errors.Join(err, os.CopyFS(filepath.Join(s.Dir, name), os.DirFS(lab.App(t, name))))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// writeRelease makes a new version. If it ends in breaks-NAME, that app does not start.
+func (s *stores) writeRelease(end string) {
+	s.version++
+	s.Write("VERSION", fmt.Sprint(s.version, end))
+	file := "apps:\n"
+	for _, app := range s.all {
+		order := "start-first"
+		if app.name == "notes" && app.shared == app.wide { // two workers of lowdb cannot share a folder
+			order = "stop-first"
+		}
+		file += fmt.Sprintf("  - { name: %s, %s, port: %d, shared_paths: [%s], env: { CONFIRMED_AT_STOP: %s },\n"+
+			"      rollout: { watch: 0, order: %s } }\n", app.name, app.keys, app.port, app.shared, s.atStop, order)
+	}
+	s.Write("meshnode.yaml", file)
+}
+
+// write sends writes to an app, one after the other, until ctx ends.
+func (s *stores) write(ctx context.Context, app *store) {
+	for i := 0; ctx.Err() == nil; i++ {
+		answer, _ := traffic.AskSite(ctx, s.lab, s.N.URL(app.port, fmt.Sprint("/", i)), "any.test") // a failed write promises nothing
+		if answer != "saved" {
+			time.Sleep(20 * time.Millisecond) // the pace of a client whose server is down
+			continue
+		}
+		app.confirm(fmt.Sprint(i))
+	}
+}
+
+func (app *store) confirm(writes ...string) (all []string) {
+	app.mu.Lock()
+	defer app.mu.Unlock()
+	app.confirmed = append(app.confirmed, writes...)
+	return slices.Clone(app.confirmed)
+}
+
+// check waits until the project is at rest, and then expects each confirmed write.
+func (s *stores) check(after string) (writes int) {
+	lab.Eventually(s.T, time.Minute, func() error {
+		if status, err := s.N.Status(); err != nil || len(status.Deployments) > 0 {
+			return fmt.Errorf("after %s a deployment is open: %w", after, err)
+		}
+		return nil
+	})
+	suite.Ready(s.T, s.N, 5, time.Minute)
+	for _, app := range s.all {
+		want, answer := app.confirm(), ""
+		if atStop, _ := os.ReadFile(s.atStop); app.name == "notes" {
+			want = append(want, strings.Fields(string(atStop))...)
+		}
+		lab.Eventually(s.T, 30*time.Second, func() (err error) {
+			answer, err = traffic.AskSite(s.T.Context(), s.lab, s.N.URL(app.port, "/"), "any.test")
+			return err
+		})
+		has := make(map[string]bool)
+		for write := range strings.FieldsSeq(answer) {
+			has[write] = true
+		}
+		writes += len(want)
+		if lost := slices.DeleteFunc(want, func(write string) bool { return has[write] }); len(lost) > 0 {
+			s.T.Fatalf("after %s, %s has lost %d writes, such as %s; it answers %.100q", after, app.name, len(lost), lost[0], answer)
+		}
+	}
+	return writes
+}
+
+func (s *stores) anyApp() *store { return s.all[s.random.IntN(len(s.all))] }
+
+// changePaths widens or narrows the shared path of an app.
+func (s *stores) changePaths() {
+	if app := s.anyApp(); app.shared == app.narrow {
+		app.shared = app.wide
+	} else {
+		app.shared = app.narrow
+	}
+}
+
+func (s *stores) deploy() {
+	s.writeRelease("")
+	s.Deploy(0, "-settle", "0")
+}
+
+func (s *stores) deployBroken() {
+	s.writeRelease("-breaks-" + s.anyApp().name)
+	s.Deploy(2, "-settle", "0")
+}
+
+// interruptDeploy begins a deploy, and calls fault at a random moment of it.
+func (s *stores) interruptDeploy(fault func()) {
+	s.writeRelease("")
+	s.Deploy(0, "-detach")
+	time.Sleep(time.Duration(s.random.IntN(500)) * time.Millisecond)
+	fault()
+}
+
+// restoreOldFile has the operator put a file with an old time in the place of the shared one. It has one more note.
+func (s *stores) restoreOldFile() {
+	s.N.Must("stop", "notes")
+	path, note, notes := filepath.Join(s.N.Dir, "shared/notes/notes/db.json"), fmt.Sprint("restored-", s.random.Uint32()), []string{}
+	text, err := os.ReadFile(path)
+	err = errors.Join(err, json.Unmarshal(text, &notes))
+	text, _ = json.Marshal(append(notes, note))
+	backup := fixture.WriteFile(s.T, path+".backup", string(text))
+	if err = errors.Join(err, os.Chtimes(backup, time.Time{}, time.Unix(1, 0)), os.Rename(backup, path)); err != nil {
+		s.T.Fatal(err)
+	}
+	s.all[0].confirm(note)
+	s.N.Must("start", "-settle", "0", "notes")
+}
+
+func (s *stores) killServer() {
+	s.N.SignalAll(syscall.SIGKILL)
+	s.N.Kill()
+	s.N.Restart()
+	s.N.Voters(time.Minute, 1, 1)
+}
+
+func (s *stores) killNode() {
+	former := s.N.Inner()
+	_ = syscall.Kill(former, syscall.SIGKILL) // the wait below fails without it
+	lab.Eventually(s.T, time.Minute, func() error { return suite.Gone(former) })
+	s.N.Voters(time.Minute, 1, 1)
+}
+
+func (s *stores) killWorker() {
+	workers, err := s.N.Workers()
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	if pid := workers[s.random.IntN(len(workers))].PID; pid > 0 {
+		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+		lab.Eventually(s.T, time.Minute, func() error { return suite.Gone(pid) })
+	}
+}
+
+func (s *stores) restartServer() {
+	if err := s.N.Stop(time.Minute); err != nil {
+		s.T.Fatal(err)
+	}
+	s.N.Restart()
+	s.N.Voters(time.Minute, 1, 1)
+}
+
+type operation struct {
+	name   string
+	weight int
+	do     func()
+}
+
+func (s *stores) operations() (all []operation) {
+	rollback := func() { s.N.Run("rollback", "-force", "notes") } // there may be nothing to go back to
+	for _, o := range []operation{
+		{"deploy", 4, s.deploy},
+		{"refused deploy", 2, s.deployBroken},
+		{"other shared paths", 4, func() { s.changePaths(); s.deploy() }},
+		{"refused shared paths", 3, func() { s.changePaths(); s.deployBroken() }},
+		{"rollback", 3, rollback},
+		{"cancelled deploy", 1, func() { s.changePaths(); s.interruptDeploy(rollback) }},
+		{"reload", 2, func() { s.N.Must("reload", "-settle", "0", s.anyApp().name) }},
+		{"delete", 1, func() { s.N.Must("delete", "notes"); s.deploy() }},
+		{"restore of an old file", 2, s.restoreOldFile},
+		{"killed worker", 2, s.killWorker},
+		{"killed node", 1, func() { s.changePaths(); s.interruptDeploy(s.killNode) }},
+		{"killed server", 1, func() { s.changePaths(); s.interruptDeploy(s.killServer) }},
+		{"restarted server", 1, s.restartServer},
+	} {
+		all = append(all, slices.Repeat([]operation{o}, o.weight)...)
+	}
+	return all
+}
+
+// lowdb, SQLite and an upload folder take writes all the time, while the project goes through random operations. The first release
+// shares nothing, and the first one that does is refused.
+func TestSharedPathsKeepEveryWrite(t *testing.T) {
+	lab.Beside(t)
+	s, count, writes := newStores(t), 20, 0
+	if suite.Full() {
+		count = 1000
+	}
+	s.deploy()
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	for _, app := range s.all {
+		clients.Go(func() { s.write(ctx, app) })
+		app.shared = app.narrow
+	}
+	for _, do := range []func(){s.deployBroken, s.deploy} {
+		do()
+		s.check("the first sharing")
+	}
+	all, done := s.operations(), make(map[string]int)
+	for i := range count {
+		o := all[s.random.IntN(len(all))]
+		o.do()
+		done[o.name]++
+		writes = s.check(fmt.Sprintf("operation %d, %s", i+1, o.name))
+	}
+	t.Logf("all %d confirmed writes are there after %d operations: %v", writes, count, done)
+	if writes < count {
+		t.Error("the apps took hardly any write")
+	}
+}

@@ -1,0 +1,56 @@
+package delivery
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"meshnode/node/rights"
+	"meshnode/store/spec"
+)
+
+// NeedsStopFirst reports whether an app's former workers must end before a new one starts on this server, because both would use one
+// shared file. moves is true if the new one runs in another folder: then that holds for all of them together.
+func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, moves bool) {
+	if app.Bundle.IsZero() {
+		return false, false
+	}
+	last, shared := "", app.Bundle.SharedPaths
+	_ = d.handOvers.update(d.folder(app), func(u *usage) error { // BeforeStart reports a usage that cannot be read
+		last = u.Last[app.Name]
+		if f := u.find(d.folder(app)); f != nil { // a refused release may have shared more of it
+			shared = slices.Concat(shared, f.Shared)
+		}
+		return nil
+	})
+	stopFirst = slices.ContainsFunc(shared, func(name string) bool {
+		home := filepath.Join(d.shared(app), name)
+		if inside, mode := findOwn(last, name); last != "" && inside != "" { // only a whole folder moves under a running app
+			return mode.IsRegular() || exists(home)
+		}
+		info, err := os.Stat(home)
+		if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
+			return false
+		}
+		return !spec.IsEnvFile(name) && !isSQLite(home)
+	})
+	return stopFirst, stopFirst && last != d.folder(app)
+}
+
+// isSQLite reports whether a file begins as a database of SQLite, which is changed in place and has locks of its own.
+func isSQLite(path string) bool {
+	const header = "SQLite format 3\x00"
+	in, err := rights.OpenFolder(filepath.Dir(path), 0)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	file, err := in.Open(filepath.Base(path))
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	begin, _ := io.ReadAll(io.LimitReader(file, int64(len(header)))) // what cannot be read is no database
+	return string(begin) == header
+}

@@ -1,0 +1,45 @@
+package project
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"meshnode/store/spec"
+)
+
+// CheckSharedFiles refuses a file that two apps share for the first time. During a deploy they run in different folders for a moment, so
+// a save by rename would reach only one of them. Apps that share the file already get a warning.
+func (p *Project) CheckSharedFiles(apps []spec.App) error {
+	first := make(map[string]string)
+	for _, app := range apps {
+		for _, name := range app.Bundle.SharedPaths {
+			other := first[name]
+			if app.LooksLikeStep() || !p.mayBeRenamed(name) {
+				continue
+			}
+			if other == "" {
+				first[name] = app.Name
+				continue
+			}
+			problem := fmt.Errorf("%s and %s share the file %s, and a deploy could lose what they save there; "+
+				"move it into a folder and share that, or list it for one app only", other, app.Name, name)
+			if !slices.Contains(p.Have[other].Bundle.SharedPaths, name) || !slices.Contains(p.Have[app.Name].Bundle.SharedPaths, name) {
+				return problem
+			}
+			p.Say("warning: %v", problem)
+		}
+	}
+	return nil
+}
+
+// mayBeRenamed reports whether a shared path is a file, and neither a database of SQLite nor one with variables.
+func (p *Project) mayBeRenamed(name string) bool {
+	isFile := spec.LooksLikeFile(name)
+	if info, err := os.Stat(filepath.Join(p.Root, name)); err == nil {
+		isFile = !info.IsDir()
+	}
+	return isFile && !spec.IsEnvFile(name) && !slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
+}
