@@ -90,6 +90,7 @@ func (f *changeFlags) apply(ctx context.Context, c *console, file *fileFlags, lo
 		want := make(map[string]spec.App, len(apps))
 		for i, app := range apps {
 			old, known := have[app.Name]
+			guardSecrets(c, old, app)
 			names[i], want[app.Name] = app.Name, settle(app, old, known, ch.start || ch.renew)
 		}
 		if text := ch.shown(names, have, want); text != "" {

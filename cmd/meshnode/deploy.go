@@ -123,6 +123,7 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			}
 			sayUnshared(c, old, now)
 			warnOfReplaced(c, old, now)
+			guardSecrets(c, old, now)
 			if req.Apps = append(req.Apps, spec.InStage(now, stage)); stage != "" {
 				warnOfSameValues(ctx, c, client, now, stage)
 			}

@@ -43,6 +43,7 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	for _, note := range result.Notes {
 		c.say("warning: %s", note)
 	}
+	warnOfEnvFiles(ctx, c, p.Root, result.EnvFiles)
 	c.say("%s: %s, %s; %s %s to travel", filepath.Base(p.Root), plural(result.Files, "file"), humanBytes(uint64(result.Bytes)),
 		humanBytes(up.Sent.Load()), map[bool]string{false: "had", true: "would have"}[f.dryRun])
 	made.Name, made.Files, made.Bytes = result.Name.String(), result.Files, result.Bytes

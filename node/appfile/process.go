@@ -67,8 +67,11 @@ func variableOptions(c *choices) []Option {
 				return d.variables(v)
 			}}},
 		{Keys: "secret_env", Flags: "secret-env", Usage: "`K[=V]` a variable whose value nobody is to read; without =V it is taken from this environment; repeat it for more",
-			Text: "variables whose values are never shown, by name: see [secrets](access.md#secret-variables)",
-			set:  setter{flag: variableFlag(&c.secretEnv), key: keyed(value.object, &c.app.Process.SecretEnv)}},
+			Text: "variables whose values are never shown: a list of names, or an object; see [secrets](access.md#secret-variables)",
+			set:  setter{flag: variableFlag(&c.secretEnv), key: func(d *draft, v value) (err error) {
+				c.app.Process.SecretEnv, err = d.readSecrets(v)
+				return err
+			}}},
 		{Keys: "filter_env", Flags: "filter-env", Beside: LeftOut, Usage: "`name` variable of the node that workers do not get; x* for all that begin so; repeat it for more",
 			Text: "variables of the node that workers do not get: a name, a list of parts of names, or `true` for all",
 			set:  setter{flag: each(asIs, &c.app.Process.FilterEnv), key: keyed(filtered, &c.app.Process.FilterEnv)}},

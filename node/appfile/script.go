@@ -20,7 +20,7 @@ const scriptTime = 20 * time.Second
 
 // loader imports the file named by its argument and writes what it exports to descriptor 3, or where and why it failed. Standard output
 // stays the file's own. A regular expression, which JSON has no form for, is written as a text between slashes.
-// A user whose password is undefined stays as null: without users, the site would be open.
+// A user whose password is undefined stays as null: without users, the site would be open. So does an undefined secret.
 // A max_restarts of Infinity is written as a text too, because null would mean the default.
 const loader = `
 const fs = require('fs'), url = require('url'), file = process.argv[1];
@@ -37,7 +37,7 @@ const fail = (e) => {
   }
   answer({ error: (e && e.name && e.name !== 'Error' ? e.name + ': ' : '') + message, line });
 };
-const keepUsers = (k, x) => (/^basic[_-]?auth$/i.test(k) && x && x.constructor === Object
+const keepUsers = (k, x) => (/^(basic[_-]?auth|secret[_-]?env)$/i.test(k) && x && x.constructor === Object
   ? Object.fromEntries(Object.entries(x).map(([k, v]) => [k, v ?? null])) : x);
 process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);

@@ -49,6 +49,8 @@ type Result struct {
 	Files int
 	Bytes int64
 	Notes []string // Notes are for the operator: what is not as he may think.
+	// EnvFiles are the first files named .env or .env.* outside node_modules.
+	EnvFiles []string
 }
 
 // Pack makes a bundle of a folder. It blocks until Keep has all chunks, or one call of it has failed.
@@ -73,7 +75,7 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	}
 	x.Files = f.files
 	name, err := s.finish(ctx, root, x)
-	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.all()}, err
+	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.all(), EnvFiles: f.envFiles()}, err
 }
 
 // finish hands the index on, and last the root.

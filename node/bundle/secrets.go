@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,4 +44,14 @@ func (f *folder) dropSecrets(known []string) {
 		kept++
 	}
 	f.files, f.stamps = f.files[:kept], f.stamps[:kept]
+}
+
+func (f *folder) envFiles() (paths []string) {
+	for _, file := range f.files {
+		isEnv := strings.HasPrefix(path.Base(file.Path)+".", ".env.") && !strings.Contains("/"+file.Path, "/node_modules/")
+		if isEnv && file.Mode.IsRegular() && len(paths) < maxNotes {
+			paths = append(paths, file.Path)
+		}
+	}
+	return paths
 }

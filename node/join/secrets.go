@@ -25,13 +25,16 @@ func (k *Keyring) SealSecrets(app, old spec.App) (spec.App, error) {
 			"secret variables are sealed with the cluster key, and this node runs with -insecure")
 	}
 	app = app.Clone()
-	for name, value := range app.Process.SecretEnv {
-		purpose := purposeOf(app.Name, name)
+	for _, name := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
+		purpose, value := purposeOf(app.Name, name), app.Process.SecretEnv[name]
 		switch there, ok := old.Process.SecretEnv[name]; {
 		case value == spec.Masked && ok:
 			app.Process.SecretEnv[name] = there
 		case value == spec.Masked:
-			return app, api.Errorf(api.CodeInvalid, "give its value", "%s has no secret variable %s whose value could be kept", app.Name, name)
+			return app, api.Errorf(api.CodeInvalid, "set "+name+" in your shell, or remove it from secret_env",
+				"%s has no secret variable %s whose value could be kept", app.Name, name)
+		case spec.IsPlaceholder(value):
+			return app, api.Errorf(api.CodeInvalid, "give the value itself", "the secret variable %s of %s is the text %s", name, app.Name, value)
 		case !strings.HasPrefix(value, spec.SealedPrefix):
 			app.Process.SecretEnv[name] = k.seal(purpose, value)
 		default:

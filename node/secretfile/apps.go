@@ -300,7 +300,8 @@ func (w *walker) eachLiteral(tree any, visit func(literal)) {
 }
 
 func (w *walker) add(secret literal) {
-	if secret.text != "" && secret.text != spec.Masked && !strings.HasPrefix(secret.text, spec.SealedPrefix) {
+	if secret.text != "" && secret.text != spec.Masked && !spec.IsPlaceholder(secret.text) &&
+		!strings.HasPrefix(secret.text, spec.SealedPrefix) {
 		w.secrets = append(w.secrets, secret)
 	}
 }

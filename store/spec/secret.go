@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -41,6 +42,11 @@ type Secret struct {
 	// Time is when that was proposed, in seconds of Unix time by the proposer's clock.
 	Time int64 `json:"time"`
 }
+
+var placeholder = regexp.MustCompile(`^\$\{[A-Za-z_][A-Za-z0-9_]*\}$`)
+
+// IsPlaceholder reports whether a text is ${NAME}, which names a variable and is never a secret itself.
+func IsPlaceholder(text string) bool { return placeholder.MatchString(text) }
 
 // Sealed reports whether every secret value of a is sealed, as it must be in the configuration.
 func (a App) Sealed() bool {
