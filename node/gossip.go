@@ -73,6 +73,7 @@ func (n *Node) refreshMembers() {
 		}
 	}
 	n.cluster.SetMembers(now)
+	n.control.MembersChanged()
 	n.plane.Balancer.Attend(time.Now()) // who gets a vote depends on who is heard at this moment
 }
 

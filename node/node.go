@@ -225,7 +225,8 @@ func (n *Node) openPlane(context.Context) error {
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper, Changed: n.reportSoon, OnExit: exits.Add,
 		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
 		Located: files.Located, Files: files,
-		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified, Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
+		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified,
+			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
 	if err != nil {
 		return err
 	}

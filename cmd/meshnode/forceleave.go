@@ -18,12 +18,17 @@ func forceLeaveVerb() verb {
 		},
 		examples: []string{"meshnode force-leave web3"},
 		declare: func(fs *flag.FlagSet) action {
-			f := declareChange(fs)
+			f, yes := declareChange(fs), declareYes(fs)
 			return func(ctx context.Context, c *console, in input) error {
 				if len(in.args) != 1 || len(in.after) > 0 {
 					return usagef("name one server, as `meshnode members` shows it")
 				}
-				return f.with(c, func(client *api.Client) error { return f.forceLeave(ctx, c, client, in.args[0]) })
+				return f.with(c, func(client *api.Client) error {
+					if !confirmLoss(ctx, c, client, in.args[0], *yes) {
+						return quiet{exitRefused}
+					}
+					return f.forceLeave(ctx, c, client, in.args[0])
+				})
 			}
 		},
 	}

@@ -13,11 +13,12 @@ func leaveVerb() verb {
 		name: "leave", brief: "take this server out of the cluster and stop its node",
 		more: []string{
 			"The other servers stop sending connections here, open ones may finish, and the node ends.",
+			"It names pinned apps and shared files that only this server has, and asks on a terminal.",
 			"To come back, start the node again with -join.",
 		},
 		examples: []string{"meshnode leave"},
 		declare: func(fs *flag.FlagSet) action {
-			f := declareChange(fs)
+			f, yes := declareChange(fs), declareYes(fs)
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err
@@ -25,7 +26,12 @@ func leaveVerb() verb {
 				if err := f.oneServer(c); err != nil {
 					return err
 				}
-				return f.with(c, func(client *api.Client) error { return f.leave(ctx, c, client) })
+				return f.with(c, func(client *api.Client) error {
+					if !confirmLoss(ctx, c, client, "", *yes) {
+						return quiet{exitRefused}
+					}
+					return f.leave(ctx, c, client)
+				})
 			}
 		},
 	}

@@ -147,13 +147,12 @@ func TestSnapshotRestore(t *testing.T) {
 	term.expect(t, "snapshot restore -yes b.snap", exitRefused, "", "meshnode: nothing can be restored now: no majority of the voting servers answers; see: meshnode status\n")
 }
 
-// TestRestoringNamesCertificates says which ones have to be imported again.
 func TestRestoringNamesCertificates(t *testing.T) {
 	from := kept("c1")
 	from.Secrets = map[string]spec.Secret{"tickets": {Text: "sealed:a"}, spec.ImportedPrefix + "a.example.com": {Text: "sealed:b"}, spec.ImportedPrefix + "b.example.com": {Text: "sealed:c"}}
 	have := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
-	if notes := restoring(have, &from).notes; len(notes) != 1 || !strings.Contains(notes[0], "the certificate of a.example.com does not come back") {
-		t.Errorf("%q", notes)
+	if text := recordsText(restoring(have, &from).records); text != "the certificate of a.example.com comes back\n" {
+		t.Error(text)
 	}
 }
 

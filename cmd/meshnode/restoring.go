@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,23 +19,29 @@ type restoration struct {
 	want     map[string]spec.App // as they are to be
 	settings map[string]string   // that change; "" = back to the default
 	notes    []string
+	records  api.RestoredRecords
+	saved    map[string]spec.App // as the snapshot has them
 }
 
-// changing are the names of the apps that change: first those that go, and with them their addresses.
+// changing are the names of the apps that change: first those that go, and with them their addresses. New ones come in
+// the order in which they were created, so that a database starts before its clients.
 func (r restoration) changing() (out []string) {
 	for _, action := range []string{actionDelete, actionChange, actionCreate} {
+		first := len(out)
 		for _, p := range r.apps {
 			if p.Action == action {
 				out = append(out, p.App)
 			}
 		}
+		slices.SortStableFunc(out[first:], func(a, b string) int { return cmp.Compare(r.saved[a].Created, r.saved[b].Created) })
 	}
 	return out
 }
 
 // restoring compares what there is with what a snapshot holds.
 func restoring(have, from *spec.Cluster) restoration {
-	r := restoration{want: make(map[string]spec.App), settings: make(map[string]string)}
+	r := restoration{want: make(map[string]spec.App), settings: make(map[string]string), saved: make(map[string]spec.App),
+		records: missingRecords(have, from)}
 	names := maps.Collect(have.Apps.All())
 	maps.Insert(names, from.Apps.All())
 	for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -47,15 +55,11 @@ func restoring(have, from *spec.Cluster) restoration {
 			r.notes = append(r.notes, fmt.Sprintf("%s: release %d was not on all servers when it was saved; it is release %d that comes back", name, kept.Release, kept.Rollout.Stable))
 		}
 		app, _ := from.For(kept, "") // what reads snapshots has checked that it is there
+		r.saved[name] = app
 		app.Standing = spec.Standing{Modified: old.Modified, Learned: old.Learned}
 		app.Order = app.Order.Lasting()
 		r.want[name] = app
 		r.apps = append(r.apps, compare(old, app, known))
-	}
-	for _, name := range slices.Sorted(maps.Keys(from.Secrets)) {
-		if host, ok := strings.CutPrefix(name, spec.ImportedPrefix); ok && have.Secrets[name].Text == "" {
-			r.notes = append(r.notes, fmt.Sprintf("the certificate of %s does not come back; import it again: meshnode cert import", host))
-		}
 	}
 	keys := maps.Clone(have.Settings)
 	if keys == nil {
@@ -63,7 +67,7 @@ func restoring(have, from *spec.Cluster) restoration {
 	}
 	maps.Copy(keys, from.Settings)
 	for key := range keys {
-		if have.Settings[key] != from.Settings[key] {
+		if have.Settings[key] != from.Settings[key] && !strings.HasPrefix(key, spec.DrainPrefix) {
 			r.settings[key] = from.Settings[key]
 		}
 	}
@@ -75,7 +79,7 @@ func (r restoration) text() string {
 	for _, note := range r.notes {
 		b.WriteString(note + "\n")
 	}
-	b.WriteString(planText(r.apps))
+	b.WriteString(planText(r.apps) + recordsText(r.records))
 	for _, key := range slices.Sorted(maps.Keys(r.settings)) {
 		to := r.settings[key]
 		if to == "" {
@@ -86,28 +90,46 @@ func (r restoration) text() string {
 	return b.String()
 }
 
-// restore makes the configuration that of a file, one change after the other, each as its own verb would make it: what fails stays as it is, and
-// is made by doing it again.
-func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Client, path string) error {
-	from, _, err := loadSnapshot(path)
-	if err != nil {
-		return err
-	}
+// presentState returns the configuration that a majority agrees on.
+func presentState(ctx context.Context, client *api.Client) (*spec.Cluster, error) {
 	now, err := client.Snapshot(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !now.Current {
-		return api.Errorf(api.CodeNoQuorum, "see: meshnode status", "nothing can be restored now: no majority of the voting servers answers")
+		return nil,
+			api.Errorf(api.CodeNoQuorum, "see: meshnode status", "nothing can be restored now: no majority of the voting servers answers")
 	}
 	have, err := readSnapshot(now.State)
 	if err != nil {
-		return fmt.Errorf("what the node sent cannot be read: %w", err)
+		return nil, fmt.Errorf("what the node sent cannot be read: %w", err)
 	}
-	r := restoring(have, from)
-	c.say("%s", strings.TrimSuffix(fromWhere(have, from)+r.text(), "\n"))
+	return have, nil
+}
+
+// restore makes the configuration that of a file, one change after the other, each as its own verb would make it: what fails stays as it is, and
+// is made by doing it again.
+func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Client, path string) error {
+	from, err := openSnapshot(path)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	have, err := presentState(ctx, client)
+	if err != nil {
+		return err
+	}
+	status, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	r, servers := restoring(have, from.state), matchServers(from, status.Members)
+	for _, gap := range from.Missing {
+		r.notes = append(r.notes, "warning: the snapshot lacks "+gap)
+	}
+	c.say("%s", strings.TrimSuffix(fromWhere(have, from.state)+r.text()+servers.text(from), "\n"))
 	names := r.changing()
-	if len(names) == 0 && len(r.settings) == 0 {
+	if len(names)+len(r.settings)+len(r.records.Secrets)+len(r.records.Operators)+len(from.shared) == 0 {
 		if s.json {
 			return c.printJSON([]outcome{})
 		}
@@ -117,31 +139,55 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 		c.say("meshnode: nothing was changed")
 		return quiet{exitRefused}
 	}
+	restoreRecords(ctx, c, client, r.records)
 	if len(r.settings) > 0 {
 		if _, err := client.Set(ctx, r.settings); err != nil {
 			return err
 		}
 	}
-	return s.run(ctx, c, client, names, change{
+	if err = restoreShared(ctx, c, client, from, servers); err == nil && len(names) > 0 {
+		err = restoreReleases(ctx, client, from)
+	}
+	if err != nil {
+		return err
+	}
+	return s.run(ctx, c, client, names, r.change(have, servers))
+}
+
+// change makes one app after the other what the snapshot says.
+func (r restoration) change(have *spec.Cluster, servers successors) change {
+	awaitsFiles := make(map[string]bool)
+	return change{
 		done: func(o outcome) string {
-			app, wanted := r.want[o.App]
-			switch {
+			switch app, wanted := r.want[o.App]; {
 			case !wanted:
 				return o.App + ": deleted"
+			case awaitsFiles[o.App]:
+				return o.App + ": has its settings and secrets, and waits for its files; bring them with: meshnode deploy"
 			case app.Stopped:
 				return o.App + ": is known and stopped"
 			}
 			return running(o)
 		},
 		do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-			app, wanted := r.want[name]
-			if !wanted {
+			if _, wanted := r.want[name]; !wanted {
 				return client.Delete(ctx, name)
 			}
 			old, known := have.Apps.Lookup(name)
-			return put(ctx, client, old, api.StartRequest{App: app, Replace: known})
+			request := api.StartRequest{Replace: known}
+			request.App, request.Restored = servers.place(r.want[name], r.saved[name])
+			changed, err := put(ctx, client, old, request)
+			if api.CodeOf(err) == api.CodeInvalid && strings.Contains(err.Error(), `unknown field "restored"`) { // an older node
+				request.Restored = nil
+				changed, err = put(ctx, client, old, request)
+			}
+			if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(e.Message, name) {
+				err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
+			}
+			awaitsFiles[name] = changed.AwaitsFiles
+			return changed, err
 		},
-	})
+	}
 }
 
 // fromWhere says which configuration a snapshot is.

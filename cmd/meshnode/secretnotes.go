@@ -17,7 +17,8 @@ func guardSecrets(c *console, old, app spec.App) {
 		switch value, listed := app.Process.SecretEnv[name]; {
 		case listed && value == "":
 			app.Process.SecretEnv[name] = spec.Masked
-			c.say("warning: the secret %s is empty here, so %s keeps its stored value; to empty it: meshnode change %[2]s -secret-env %[1]s=",
+			c.say("warning: the secret %s is empty here, so %s keeps its stored value; to empty it: "+
+				"meshnode change %[2]s -secret-env %[1]s=",
 				name, app.Name)
 		case !listed && !plain:
 			c.say("warning: %s loses the secret %s, which is not listed any more", app.Name, name)
@@ -29,7 +30,8 @@ func guardSecrets(c *console, old, app spec.App) {
 func warnOfEnvFiles(ctx context.Context, c *console, root string, files []string) {
 	for _, file := range files {
 		if tool.Word(ctx, root, c.environ, "git", "check-ignore", "--", "./"+file) != "" {
-			c.say("warning: %s goes to every server, although git ignores it; if it is only for this machine, list it in .meshnodeignore", file)
+			c.say("warning: %s goes to every server, although git ignores it; if it is only for this machine, list it in .meshnodeignore",
+				file)
 		}
 	}
 }

@@ -42,7 +42,9 @@ func verbs() []verb {
 		runVerb(), startVerb(), deployVerb(), serveVerb(), listVerb(), statusVerb(), doctorVerb(), describeVerb(), explainVerb(), logsVerb(), flushVerb(), reloadLogsVerb(), reloadVerb(), restartVerb(),
 		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), envVerb(), pidVerb(),
 		signalVerb(), resetVerb(),
-		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(), tokenVerb(), keyVerb(), certVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
+		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(),
+		tokenVerb(), keyVerb(), certVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(),
+		drainVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
 		keygenVerb(), completionVerb(), versionVerb(), helpVerb(), killVerb(), jlistVerb(), saveVerb(), resurrectVerb(),
 	}
 }

@@ -104,6 +104,7 @@ var table = map[string][]uses{
 		{sysUnix, "the address that a datagram was sent to, and sending without waiting"},
 	},
 	"cmd/meshnode": {
+		{"node/backup", "checks and splits snapshots"},
 		{"node/files", "serves a folder"},
 		{"node", "runs the node"},
 		{"node/api", "talks to the running node"},
@@ -267,6 +268,7 @@ var table = map[string][]uses{
 		{sysUnix, "writes out a file system in one call, and times of open files"},
 	},
 	"node/delivery": {
+		{"node/backup", "shared folders into and out of snapshots"},
 		{"node/rights", "shares paths in folders of the app's user"},
 		{"mesh", "members that may have the files"},
 		{"node/api", "asks them, and answers"},
@@ -347,6 +349,7 @@ var table = map[string][]uses{
 		{"golang.org/x/crypto/bcrypt", "the kind that it makes"},
 	},
 	"node/control": {
+		{"node/backup", "writes snapshots"},
 		{"node/deployment", "decides what a deployment consists of"},
 		{"node/address", "combines the reports on floating addresses"},
 		{"node/passwords", "keeps no password as it was given"},
@@ -392,6 +395,10 @@ var table = map[string][]uses{
 		{"store/spec", "describes apps to the operator"},
 		{hclog, handedLogger},
 		{armon, handedMetrics},
+	},
+	"node/backup": {
+		{"node/rights", "reads folders of the app's user"},
+		{sysUnix, "the locks of SQLite, and the flush of a disk"},
 	},
 	"node/audit": nil, // lines in files
 	"node/secretfile": {

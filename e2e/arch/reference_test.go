@@ -54,6 +54,9 @@ func block(t *testing.T, page, name, text string) {
 
 // printed says what -json of the verbs prints, by the file of cmd/meshnode in which it does.
 var printed = map[string]string{
+	"snapshotsave.go": "`snapshot save`: main.saved",
+	"drain.go":        "`drain`: main.drained",
+
 	"admit.go": "`admit`: list of api.Admission; `admit <code>`: api.Admission",
 	"audit.go": "`audit`: api.Audit",
 	"cert.go":  "`cert import`, `cert delete`: api.Certificate; `cert list`: list of api.Certificate",
@@ -81,7 +84,7 @@ var printed = map[string]string{
 	"releases.go":   "`releases`: list of api.Release",
 	"restoring.go":  "", // as change.go
 	"set.go":        "`set`: object, the settings by name",
-	"snapshot.go":   "`snapshot save`: main.saved; `snapshot inspect`: main.inspected",
+	"snapshot.go":   "`snapshot inspect`: main.inspected",
 	"status.go":     "`status`: api.Status",
 	"token.go":      "`token create`: api.NewToken; `token list`: list of api.Token; `token revoke`: object with `revoked`",
 	"upgrade.go":    "`upgrade`: api.Upgrade",

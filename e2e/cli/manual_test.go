@@ -41,7 +41,9 @@ var elsewhere = map[string]string{
 	"meshnode recover":                                    "TestMajorityLostForGood",
 	"meshnode recover -lost web-1,web-3":                  "TestMajorityLostForGood",
 	"meshnode -join web-2":                                "TestMajorityLostForGood",
-	"meshnode snapshot restore backup.snap":               "TestMajorityLostForGood",
+	"meshnode drain web-2":                                "TestDrainAndLeave",
+	"meshnode drain -undo web-2":                          "TestDrainAndLeave",
+	"meshnode change shop -secret-env NAME-":              "TestSecretsOutlastAShellWithoutThem",
 }
 
 var (

@@ -58,6 +58,69 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 	}
 }
 
+// A snapshot of each former release has no files. Its deployed app comes back with its secret, and waits for a deploy.
+func TestFormerSnapshots(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	for i, commit := range fixture.Releases() {
+		t.Run(commit[:7], func(t *testing.T) {
+			old, l, file := lab.Release(t, commit), lab.New(t, 2), filepath.Join(t.TempDir(), "backup")
+			n := l.Host(1).Prepare()
+			n.Program = old
+			n.Restart()
+			n.Voters(30*time.Second, 1, 1)
+			p, verb := project.New(t, l, n, "name: shop, script: server.js, secret_env: { GREETING: sesame }"), []string{"deploy"}
+			if i == 0 { // it cannot deploy
+				verb = []string{"start", "meshnode.yaml"}
+			}
+			for _, args := range [][]string{verb, {"set", "idle_timeout=1h"}, {"snapshot", "save", file}} {
+				if r := n.RunIn(p.Dir, old, args...); r.Code != 0 {
+					t.Fatalf("the former %v: exit %d\n%s%s", args, r.Code, r.Out, r.Err)
+				}
+			}
+			n.Kill()
+			p.N = l.Host(2).Start()
+			p.N.Voters(30*time.Second, 1, 1)
+			if r := p.N.Must("snapshot", "restore", "-yes", file); i > 0 {
+				project.ExpectText(t, r, "shop: has its settings and secrets, and waits for its files")
+				p.Apps("name: shop, script: server.js, secret_env: [GREETING]")
+				p.Deploy(0, "-settle", "0")
+			}
+			p.ExpectAnswer(3000, "/", "1sesame")
+			project.ExpectText(t, p.N.Must("set"), "1h0m0s")
+		})
+	}
+}
+
+// The worker of a former release saves its shared file only when it stops, after the node was upgraded.
+func TestSharedFileOfAFormerRelease(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	old, l := lab.Release(t, fixture.Releases()[2]), lab.New(t, 1)
+	n := l.Host(1).Prepare()
+	n.Program = old
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	p := project.New(t, l, n, "name: shop, script: server.js, instances: 2, shared_paths: [db.json]")
+	p.Write("db.json", "")
+	p.Write("server.js", `const fs = require('fs'), seen = fs.readFileSync('db.json', 'utf8'), own = 'db.' + process.pid
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {
+  fs.writeFileSync(own, seen + fs.readFileSync('VERSION')); fs.renameSync(own, 'db.json'); process.exit(0)
+})
+require('http').createServer((q, s) => s.end('saved ' + seen)).listen(3000)`)
+	for _, args := range [][]string{{"deploy", "-settle", "0", p.Dir}, {"upgrade", fixture.Another(t, "meshnode-next")}} {
+		if r := n.RunBy(old, args...); r.Code != 0 {
+			t.Fatalf("the former %v: exit %d\n%s%s", args, r.Code, r.Out, r.Err)
+		}
+	}
+	n.Voters(30*time.Second, 1, 1)
+	p.Release("2", 0)
+	p.Release("3", 0)
+	for range 4 {
+		p.ExpectAnswer(3000, "/", "saved 12")
+	}
+}
+
 func TestUserFlagOfTheFirstDeployingReleaseStays(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

@@ -169,9 +169,9 @@ func (s *stores) restoreOldFile() {
 	path, note, notes := filepath.Join(s.N.Dir, "shared/notes/notes/db.json"), fmt.Sprint("restored-", s.random.Uint32()), []string{}
 	text, err := os.ReadFile(path)
 	err = errors.Join(err, json.Unmarshal(text, &notes))
-	text, _ = json.Marshal(append(notes, note))
+	text, unwritten := json.Marshal(append(notes, note))
 	backup := fixture.WriteFile(s.T, path+".backup", string(text))
-	if err = errors.Join(err, os.Chtimes(backup, time.Time{}, time.Unix(1, 0)), os.Rename(backup, path)); err != nil {
+	if err = errors.Join(err, unwritten, os.Chtimes(backup, time.Time{}, time.Unix(1, 0)), os.Rename(backup, path)); err != nil {
 		s.T.Fatal(err)
 	}
 	s.all[0].confirm(note)

@@ -32,6 +32,9 @@ var examplePages = map[string][]example{
 		{[]string{"Redis with a replica"}, 3, "redis-server", redisFailover},
 		{[]string{"Redis with Sentinel"}, 3, "redis-server", sentinelFailover},
 	},
+	"backup.md": {
+		{[]string{"Back up", "Bring a lost cluster back"}, 3, "curl", lostCluster},
+	},
 	"scaling.md": {
 		{[]string{"What changes", "Migrate without downtime"}, 3, "nginx openssh-server rsync curl", migration},
 	},

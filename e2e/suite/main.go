@@ -65,4 +65,4 @@ func MainLong(m *testing.M, takes time.Duration) int {
 func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
 
 // ServicePages are the pages of the manual whose code the suite services runs. The suite cli runs that of the others.
-var ServicePages = []string{"scaling.md", "services.md"}
+var ServicePages = []string{"backup.md", "scaling.md", "services.md"}

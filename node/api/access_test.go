@@ -228,12 +228,14 @@ func allRoutes() map[string]string {
 		"GET /v1/admissions": "", "POST /v1/admissions": `{"code":"x"}`,
 		"GET /v1/tokens": "", "POST /v1/tokens": `{"seconds":60,"uses":1}`, "DELETE /v1/tokens/ab": "",
 		"POST /v1/key/rotate": `{}`, "POST /v1/kill": "", "GET /v1/snapshot": "", "GET /v1/recover": "", "POST /v1/recover": `{"lost":["b"]}`,
+		"GET /v1/backup": "", "POST /v1/members/b/shared": "", "POST /v1/restore": `{}`, "POST /v1/members/b/drain": `{}`,
 	}
 }
 
 // onServers are the routes that nobody gets from elsewhere.
 func onServers(route string) bool {
-	return slices.Contains([]string{"POST /v1/operators", "GET /v1/admissions", "POST /v1/admissions", "GET /v1/snapshot", "GET /v1/recover", "POST /v1/recover",
+	return slices.Contains([]string{"POST /v1/operators", "GET /v1/admissions", "POST /v1/admissions",
+		"GET /v1/recover", "POST /v1/recover",
 		"GET /v1/tokens", "POST /v1/tokens", "DELETE /v1/tokens/ab", "POST /v1/key/rotate", "POST /v1/kill"}, route)
 }
 
@@ -250,7 +252,9 @@ func TestRoles(t *testing.T) {
 	}{
 		{"the socket", Caller{Via: ViaSocket}, false, func(string) bool { return true }},
 		{"an admin", Caller{Via: ViaRemote, Certificate: "alice", Role: RoleAdmin}, false, func(route string) bool { return !onServers(route) }},
-		{"a viewer", Caller{Via: ViaRemote, Certificate: "alice", Role: RoleViewer}, false, func(route string) bool { return strings.HasPrefix(route, "GET ") && !onServers(route) }},
+		{"a viewer", Caller{Via: ViaRemote, Certificate: "alice", Role: RoleViewer}, false, func(route string) bool {
+			return strings.HasPrefix(route, "GET ") && !onServers(route) && route != "GET /v1/snapshot" && route != "GET /v1/backup"
+		}},
 		{"a server", Caller{Via: ViaRemote, Certificate: "web-1", Role: "server"}, false, func(string) bool { return false }},
 		{"one without a role", Caller{Via: ViaRemote, Certificate: "x"}, false, func(string) bool { return false }},
 		{"nobody known", Caller{}, false, func(string) bool { return false }},

@@ -60,7 +60,8 @@ func TestOperatorRoutes(t *testing.T) {
 		{question{OpRecover.pattern, "", "", RecoverRequest{Lost: []string{"b"}, DryRun: true}}, Recovery{Node: "a", Voters: 3}.filled(), func() (any, error) {
 			return client.Recover(ctx, RecoverRequest{Lost: []string{"b"}, DryRun: true})
 		}},
-		{question{OpRecovered.pattern, "", "", None{}}, Recovery{Node: "a", Running: true}.filled(), func() (any, error) { return Ask(ctx, client, OpRecovered, None{}) }},
+		{question{OpRecovered.pattern, "", "", None{}}, Recovery{Node: "a", Running: true}.filled(),
+			func() (any, error) { return Ask(ctx, client, OpRecovered, None{}) }},
 		{question{OpTokens.pattern, "", "", None{}}, []Token{}, func() (any, error) { return client.Tokens(ctx) }},
 		{question{OpCreateToken.pattern, "", "", TokenRequest{Seconds: 60, Uses: 2}}, NewToken{Token: Token{ID: "1"}, Text: "mt1-x"}, func() (any, error) {
 			return client.CreateToken(ctx, TokenRequest{Seconds: 60, Uses: 2})

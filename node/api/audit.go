@@ -47,6 +47,8 @@ const MaxAuditEntries = 10_000
 type AuditQuery struct {
 	Lines int       // the newest so many
 	Since time.Time // zero = from the beginning
+	// Copies adds those that a peer keeps for other servers. An older version would show them twice, and does not ask.
+	Copies bool
 }
 
 // Audit is the answer to an AuditQuery.
@@ -254,6 +256,7 @@ func (AuditQuery) from(r Request) (q AuditQuery, err error) {
 	if q.Lines, err = strconv.Atoi(v.Get("lines")); err != nil || q.Lines < 1 || q.Lines > MaxAuditEntries {
 		return q, Errorf(CodeInvalid, "", "the number of entries must be from 1 to %d", MaxAuditEntries)
 	}
+	q.Copies = v.Has("copies")
 	if text := v.Get("since"); text != "" {
 		if q.Since, err = time.Parse(time.RFC3339Nano, text); err != nil {
 			return q, Errorf(CodeInvalid, sameVersion, "the time to begin with is not understood")
@@ -264,6 +267,9 @@ func (AuditQuery) from(r Request) (q AuditQuery, err error) {
 
 func (q AuditQuery) values() url.Values {
 	v := url.Values{"lines": {strconv.Itoa(q.Lines)}}
+	if q.Copies {
+		v.Set("copies", "true")
+	}
 	if !q.Since.IsZero() {
 		v.Set("since", q.Since.UTC().Format(time.RFC3339Nano))
 	}

@@ -22,14 +22,15 @@ const maxAnswer = 64 << 20 // a full cluster's workers fit many times over
 // Client asks one node. Methods block until the answer is there or ctx ends. A node's refusal is an *Error; any other
 // error means that the node was not reached or broke off.
 type Client struct {
-	http   *http.Client
-	change func()
+	http    *http.Client
+	patient *http.Client // for transfers, whose answer may wait for a slow disk
+	change  func()
 }
 
 // NewClient returns a client that reaches its node through dial, which is called for every new connection. Close the
 // client when it is not needed any more.
 func NewClient(dial func(ctx context.Context) (net.Conn, error)) *Client {
-	return &Client{http: &http.Client{
+	c := &Client{http: &http.Client{
 		Transport: &http.Transport{
 			DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 			MaxIdleConnsPerHost: 16, // a verb follows several apps at a time
@@ -40,6 +41,10 @@ func NewClient(dial func(ctx context.Context) (net.Conn, error)) *Client {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+	c.patient = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTime,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }, DisableKeepAlives: true,
+		DisableCompression: true}}
+	return c
 }
 
 // BeforeChange has f called before everything that the client asks for and that changes something. It is set before the client is used.
@@ -201,11 +206,17 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, aft
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)
 	}
-	attemptOf(ctx).setHeader(request.Header)
 	if after != "" {
 		request.Header.Set(afterHeader, after)
 	}
-	response, err := c.http.Do(request)
+	return c.do(request, c.http)
+}
+
+// do is send for a request that is made.
+func (c *Client) do(request *http.Request, via *http.Client) (*http.Response, error) {
+	ctx, method, path := request.Context(), request.Method, request.URL.Path
+	attemptOf(ctx).setHeader(request.Header)
+	response, err := via.Do(request)
 	if err != nil {
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {

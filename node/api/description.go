@@ -91,6 +91,8 @@ type StartRequest struct {
 	Canary int `json:"canary,omitempty"`
 	// Share is how many of the connections it has until then, in percent, in place of Canary.
 	Share int `json:"share,omitempty"`
+	// Restored is set if App comes from a snapshot.
+	Restored *spec.Restored `json:"restored,omitempty"`
 }
 
 // Hello is what two nodes tell each other when one wants to join.

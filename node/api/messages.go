@@ -16,6 +16,7 @@ type Status struct {
 	Addresses []AddressStatus   `json:"addresses,omitempty"` // the floating addresses
 
 	Deployments []Deployment `json:"deployments,omitempty"` // those that are under way
+	Node        string       `json:"node,omitempty"`        // the node that answered
 }
 
 // MemberStatus is one server as seen by the node that answers.
@@ -41,6 +42,7 @@ type MemberStatus struct {
 type Standing struct {
 	Trusted   *Trusted `json:"trusted,omitempty"`    // missing with -insecure, and of a server that cannot say
 	NoWorkers bool     `json:"no_workers,omitempty"` // it runs none
+	Drained   bool     `json:"drained,omitempty"`    // meshnode drain has taken its workers away
 }
 
 // Trusted says since when a server has the cluster key, and how it got it: "key" (it was given to it), "code" or "token".
@@ -113,6 +115,8 @@ type Change struct {
 	Guards string `json:"guards,omitempty"`
 	// Deployment is the deployment that the change has promoted or cancelled as a whole.
 	Deployment uint64 `json:"deployment,omitempty"`
+	// AwaitsFiles is set where a restored app is stopped, because no server has its files.
+	AwaitsFiles bool `json:"awaits_files,omitempty"`
 }
 
 // WorkerReady is the Status of a worker that is given connections.

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/url"
 	"strings"
 
@@ -89,7 +90,11 @@ var (
 	OpCreateToken       = Operation[TokenRequest, NewToken]{"POST /v1/tokens", roleServer, "token create"}
 	OpRevokeToken       = Operation[None, None]{"DELETE /v1/tokens/{id}", roleServer, "token revoke"}
 	OpRotateKey         = Operation[RotateRequest, Rotation]{"POST /v1/key/rotate", roleServer, "key rotate"}
-	OpSnapshot          = Operation[None, Snapshot]{"GET /v1/snapshot", roleServer, ""}
+	OpSnapshot          = Operation[None, Snapshot]{"GET /v1/snapshot", RoleAdmin, ""}
+	OpBackup            = TransferOperation{"GET /v1/backup", RoleAdmin, "snapshot save"}
+	OpRestoreShared     = TransferOperation{"POST /v1/members/{node}/shared", RoleAdmin, "snapshot restore"}
+	OpRestoreRecords    = Operation[RestoredRecords, None]{"POST /v1/restore", RoleAdmin, "snapshot restore"}
+	OpDrain             = Operation[DrainRequest, Change]{"POST /v1/members/{node}/drain", RoleAdmin, "drain"}
 	OpRecovered         = Operation[None, Recovery]{"GET /v1/recover", roleServer, ""}
 	OpRecover           = Operation[RecoverRequest, Recovery]{"POST /v1/recover", roleServer, "recover"}
 )
@@ -102,6 +107,7 @@ var (
 	OpLocalStatus     = Operation[Scope, LocalStatus]{"GET /peer/v1/status", rolePeer, ""}
 	OpLocalLogs       = LineOperation{"GET /peer/v1/logs", rolePeer}
 	OpLocalAudit      = Operation[AuditQuery, Audit]{"GET /peer/v1/audit", rolePeer, ""}
+	OpCopyAudit       = Operation[AuditEntry, None]{"POST /peer/v1/audit", rolePeer, ""}
 	OpChunks          = Operation[ChunkNames, Blob]{"POST /peer/v1/chunks", rolePeer, ""}
 	OpLackedChunks    = Operation[ChunkNames, ChunkNames]{"POST /peer/v1/chunks/missing", rolePeer, ""}
 	OpLocalLook       = Operation[LookRequest, Look]{"POST /peer/v1/look", rolePeer, ""}
@@ -116,12 +122,19 @@ var (
 	OpKnock           = Operation[Knock, Knocked]{"POST /peer/v1/knock", rolePeer, ""}
 )
 
+// The shared folders of one server, as a snapshot.
+var (
+	OpLocalBackup        = TransferOperation{"GET /peer/v1/shared", rolePeer, ""}
+	OpLocalRestoreShared = TransferOperation{"POST /peer/v1/shared", rolePeer, ""}
+)
+
 // Route is an operation with what answers it.
 type Route struct {
 	pattern, role, word string
 	answer              func(context.Context, Request) (any, error)
 	about               func(Request)                                              // adds to the audit log what is asked for, and does nothing
 	lines               func(context.Context, LogQuery, func(LogLine) error) error // in place of answer
+	transfer            func(context.Context, Request, io.Reader, io.Writer) error // in place of answer
 	pace                Pace
 	configs             func(context.Context) <-chan *spec.Cluster // see Watchable
 }

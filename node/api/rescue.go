@@ -2,7 +2,12 @@ package api
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"time"
+
+	"meshnode/store/spec"
 )
 
 // Snapshot is the whole configuration at one index.
@@ -12,6 +17,21 @@ type Snapshot struct {
 	Index   uint64 `json:"index"`
 	Current bool   `json:"current"` // a majority has just agreed that there is nothing newer; false = the last that this node knows of
 	State   []byte `json:"state"`   // with length and checksum, as it stands on disk
+}
+
+// RestoredRecords are parts of a snapshot that belong to no app.
+type RestoredRecords struct {
+	Secrets   map[string]spec.Secret   `json:"secrets,omitempty"`
+	Operators map[string]spec.Operator `json:"operators,omitempty"`
+}
+
+func (r RestoredRecords) note(to *draft) {
+	to.note("operators", strings.Join(slices.Sorted(maps.Keys(r.Operators)), ","))
+}
+
+// DrainRequest takes the workers off a server.
+type DrainRequest struct {
+	Undo bool `json:"undo"` // give it workers again
 }
 
 // RecoverRequest asks to go on without servers.

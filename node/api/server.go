@@ -147,6 +147,8 @@ func (s *Server) guarded(route Route) http.HandlerFunc {
 	serve := s.serveValue
 	if route.lines != nil {
 		serve = s.serveLines
+	} else if route.transfer != nil {
+		serve = s.serveTransfer
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		if route.role == rolePeer {

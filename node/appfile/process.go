@@ -68,7 +68,7 @@ func variableOptions(c *choices) []Option {
 			}}},
 		{Keys: "secret_env", Flags: "secret-env", Usage: "`K[=V]` a variable whose value nobody is to read; without =V it is taken from this environment; repeat it for more",
 			Text: "variables whose values are never shown: a list of names, or an object; see [secrets](access.md#secret-variables)",
-			set:  setter{flag: variableFlag(&c.secretEnv), key: func(d *draft, v value) (err error) {
+			set: setter{flag: variableFlag(&c.secretEnv), key: func(d *draft, v value) (err error) {
 				c.app.Process.SecretEnv, err = d.readSecrets(v)
 				return err
 			}}},

@@ -27,7 +27,7 @@ func (c *apps) routes() []api.Route {
 		api.OpReload.By(c.reload), api.OpScale.By(c.scale), api.OpStop.By(c.stop), api.OpDelete.By(c.delete), api.OpKept.By(c.kept),
 		api.OpReleases.By(c.releases), api.OpRollback.By(c.rollback), api.OpPromote.By(c.promote),
 		api.OpDeploy.By(c.deploy), api.OpDeployment.By(c.deployment).Watchable(c.watchConfig),
-		api.OpRollbackProject.By(c.rollbackProject),
+		api.OpRollbackProject.By(c.rollbackProject), api.OpDrain.By(c.drain),
 	}
 }
 
@@ -71,7 +71,13 @@ func (c *apps) changed(name string, index uint64) api.Change {
 
 // start creates or replaces an app.
 func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error) {
-	app, err := c.prepare(ctx, r.App, make(map[string]bool))
+	checked := make(map[string]bool)
+	waits := c.awaitsFiles(ctx, r, checked)
+	r.App.Stopped = r.App.Stopped || waits
+	if r.Restored != nil && len(c.older(ctx, fsm.VersionOfDeployments)) > 0 {
+		r.Restored = nil
+	}
+	app, err := c.prepare(ctx, r.App, checked)
 	if err == nil {
 		app, err = c.readable(ctx, app)
 	}
@@ -97,7 +103,7 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	if err != nil {
 		return api.Change{}, err
 	}
-	put := fsm.Put{App: app, PrevModified: prev, Time: time.Now().Unix(), Hold: hold, Share: r.Share}
+	put := fsm.Put{App: app, PrevModified: prev, Time: time.Now().Unix(), Hold: hold, Share: r.Share, Restored: r.Restored}
 	begins := true
 	if ok && prev != 0 {
 		app.Learned = old.Learned
@@ -114,7 +120,7 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 		return api.Change{}, err
 	}
 	changed := c.changed(app.Name, index)
-	changed.Alone = begins && !app.Stopped && !put.Serves
+	changed.Alone, changed.AwaitsFiles = begins && !app.Stopped && !put.Serves, waits
 	return changed, nil
 }
 

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,15 +18,20 @@ type records struct {
 	base
 	audit *audit.Log
 	// refused has the changes that callers may not make: they must not displace the accepted changes.
-	refused *audit.Log
+	refused        *audit.Log
+	copies         *audit.Log // of the other servers' entries
+	membersChanged chan struct{}
 }
 
 func newRecords(b base, folder func(name string) string) *records {
-	return &records{base: b, audit: audit.New(folder(auditFile)), refused: audit.New(folder(refusedFile))}
+	return &records{base: b, audit: audit.New(folder(auditFile)), refused: audit.New(folder(refusedFile)),
+		copies: audit.New(folder(copiesFile)), membersChanged: make(chan struct{}, 1)}
 }
 
 // Close closes the files.
-func (c *records) Close() error { return errors.Join(c.audit.Close(), c.refused.Close()) }
+func (c *records) Close() error {
+	return errors.Join(c.audit.Close(), c.refused.Close(), c.copies.Close())
+}
 
 // record keeps an entry of the audit log.
 func (c *records) record(e api.AuditEntry) {
@@ -43,6 +47,9 @@ func (c *records) record(e api.AuditEntry) {
 	if err != nil {
 		c.log.Error("a change is not in the audit log", "what", e.What, "app", e.App, "err", err)
 	}
+	if !e.IsRefusal() {
+		c.sendCopies(e)
+	}
 }
 
 // audited returns what all nodes have kept.
@@ -50,6 +57,7 @@ func (c *records) audited(ctx context.Context, r api.Request, q api.AuditQuery) 
 	ctx, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()
 	var out api.Audit
+	q.Copies = true
 	for _, a := range cluster.Ask(ctx, c.cluster, c.cluster.Stayed(),
 		func(ctx context.Context) (api.Audit, error) { return c.localAudit(ctx, r, q) },
 		func(ctx context.Context, peer *api.Client) (api.Audit, error) { return peer.LocalAudit(ctx, q) }) {
@@ -61,8 +69,7 @@ func (c *records) audited(ctx context.Context, r api.Request, q api.AuditQuery) 
 			out.Missing = append(out.Missing, api.Missing{Node: a.Node, Why: a.Err.Error()})
 		}
 	}
-	slices.SortStableFunc(out.Entries, func(x, y api.AuditEntry) int { return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Node, y.Node)) })
-	out.Entries = out.Entries[max(0, len(out.Entries)-q.Lines):]
+	out.Entries = lastEntries(out.Entries, q.Lines)
 	return out, nil
 }
 
@@ -71,8 +78,11 @@ func (c *records) localAudit(_ context.Context, _ api.Request, q api.AuditQuery)
 	made, err := newest(c.audit, q)
 	refused, rerr := newest(c.refused, q)
 	all := append(made, refused...)
-	slices.SortStableFunc(all, func(x, y api.AuditEntry) int { return x.Time.Compare(y.Time) })
-	return api.Audit{Entries: all[max(0, len(all)-q.Lines):]}, errors.Join(err, rerr)
+	if q.Copies {
+		copies, failed := c.copied(q)
+		all, err = append(all, copies...), errors.Join(err, failed)
+	}
+	return api.Audit{Entries: lastEntries(all, q.Lines)}, errors.Join(err, rerr)
 }
 
 // newest are the entries of a log that a query wants, the oldest first.

@@ -100,6 +100,7 @@ func (c *Control) Run(ctx context.Context) {
 	var wait sync.WaitGroup
 	wait.Go(func() { c.output.keepLogs(ctx) })
 	wait.Go(func() { c.rescue.followRecovery(ctx) })
+	wait.Go(func() { c.records.keepCopies(ctx) })
 	wait.Wait()
 }
 

@@ -50,7 +50,7 @@ func (c *apps) fits(app spec.App, all map[string]api.LocalStatus) error {
 		return nil
 	}
 	for name, m := range c.cluster.Members() {
-		if m.Status.Up() && !all[name].Member.NoWorkers && app.Placement.Allows(name, m.Zone, m.Tags) {
+		if m.Status.Up() && (!all[name].Member.NoWorkers || all[name].Member.Drained) && app.Placement.Allows(name, m.Zone, m.Tags) {
 			return nil
 		}
 	}

@@ -24,22 +24,31 @@ type rescue struct {
 }
 
 func (c *rescue) routes() []api.Route {
-	return []api.Route{api.OpSnapshot.By(c.snapshot), api.OpRecover.By(c.recover), api.OpRecovered.By(c.recovered)}
+	return []api.Route{api.OpSnapshot.By(c.snapshot), api.OpRecover.By(c.recover), api.OpRecovered.By(c.recovered),
+		api.OpBackup.By(c.backup), api.OpRestoreShared.By(c.restoreShared), api.OpRestoreRecords.By(c.restoreRecords)}
 }
 
-// snapshot returns the whole configuration. A command that changes nothing is agreed on first, so that what this node has then is the present.
+// snapshot returns the whole configuration, in a form that older versions read.
 func (c *rescue) snapshot(ctx context.Context, _ api.Request, _ api.None) (api.Snapshot, error) {
-	id := c.cluster.State().ID
-	if id == "" {
-		return api.Snapshot{}, c.cluster.NoQuorum()
-	}
-	_, err := c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: id}})
-	if code := api.CodeOf(err); err != nil && code != api.CodeNoQuorum && code != api.CodeUnavailable {
+	state, current, err := c.agreedState(ctx)
+	if err != nil {
 		return api.Snapshot{}, err
 	}
-	state := c.cluster.State()
-	raw, stateErr := fsm.EncodeState(state.WithoutDeployments())
-	return api.Snapshot{Node: c.cluster.Node, Cluster: id, Index: state.Index, Current: err == nil, State: raw}, stateErr
+	raw, err := fsm.EncodeState(state.WithoutDeployments())
+	return api.Snapshot{Node: c.cluster.Node, Cluster: state.ID, Index: state.Index, Current: current, State: raw}, err
+}
+
+// agreedState has a command that changes nothing agreed on first, so that what this node has then is the present.
+func (c *rescue) agreedState(ctx context.Context) (state *spec.Cluster, current bool, err error) {
+	id := c.cluster.State().ID
+	if id == "" {
+		return nil, false, c.cluster.NoQuorum()
+	}
+	_, err = c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: id}})
+	if code := api.CodeOf(err); err != nil && code != api.CodeNoQuorum && code != api.CodeUnavailable {
+		return nil, false, err
+	}
+	return c.cluster.State(), err == nil, nil
 }
 
 // ReadSnapshot returns the configuration that is in the bytes of a snapshot. The error is for the operator.

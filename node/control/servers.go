@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"net/netip"
+	"strings"
 
 	"meshnode/mesh"
 	"meshnode/node/api"
@@ -39,6 +40,9 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 	}
 	values := make(map[string]string)
 	for key, value := range in.Values {
+		if strings.HasPrefix(key, spec.DrainPrefix) {
+			return api.Change{}, api.Errorf(api.CodeInvalid, "use: meshnode drain", "there is no setting %q", key)
+		}
 		var err error
 		if values[key], err = c.o.Setting(ctx, key, value); err != nil {
 			return api.Change{}, err

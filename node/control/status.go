@@ -65,6 +65,7 @@ func (c *overview) configured(_ context.Context, _ api.Request, scope api.Scope)
 func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	st, state := c.cluster.Store.Status(), c.cluster.State()
 	out := api.Status{Cluster: state.ID, Quorum: st.Quorum, Index: state.Index, Members: []api.MemberStatus{}, Apps: []api.AppStatus{}, Warnings: []api.Warning{}}
+	out.Node = c.cluster.Node
 	out.Settings, out.Deployments = settingsOf(state), openDeployments(state)
 	roles, leader := rolesOf(st)
 	loads := c.cluster.Gossip.Loads()

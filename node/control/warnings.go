@@ -46,6 +46,7 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 	out = append(out, c.leaseWarnings(scope)...)
 	out = append(out, c.o.Certificates()...)
 	out = append(out, c.o.Workers.Files.Warnings()...)
+	out = append(out, c.drainWarnings()...)
 	slices.SortFunc(out, func(a, b api.Warning) int { return strings.Compare(a.What, b.What) })
 	return out
 }

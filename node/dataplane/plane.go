@@ -110,8 +110,9 @@ func Open(o Options) (*Plane, error) {
 	p.requests.begin(p, carrier)
 	p.learner.listens = p.routes.listened
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: o.Folder, Node: p.cluster.Node, NodeID: p.cluster.ID, Preload: preload, Keeper: o.Keeper, Cgroups: true,
-		Router: p.routes, Tie: p.tie, Clients: p.clientsOf, Owner: p.routes.owner, OnLoad: p.routes.load, OnExit: o.OnExit,
-		Files: o.Files, Service: serviceHooks(p.routes), Logger: p.log, Metrics: o.Metrics})
+		Router: p.routes, Tie: p.tie, Clients: p.clientsOf, Owner: p.routes.owner,
+		Hooks:   supervisor.Hooks{OnLoad: p.routes.load, OnExit: o.OnExit, Files: o.Files},
+		Service: serviceHooks(p.routes), Logger: p.log, Metrics: o.Metrics})
 	if k := procfs.KillOrphans(p.cluster.ID, p.Supervisor.Adopt(kept)); k > 0 {
 		p.log.Warn("ended processes that a former run of this node left behind", "count", k)
 	}

@@ -38,7 +38,7 @@ func (d *collector) collect(c *spec.Cluster) {
 		}
 	}
 	d.clearLedgers()
-	d.clearLeft()
+	d.left.clearLeft()
 	freed, err := d.depot.Collect(bundles)
 	if err != nil {
 		d.log.Warn("files that nobody needs are not removed", "err", err)

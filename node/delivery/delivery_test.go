@@ -20,7 +20,8 @@ import (
 
 func opened(t *testing.T) *Delivery {
 	t.Helper()
-	d, err := Open(Options{Folder: t.TempDir(), Cores: 2, Cluster: &cluster.View{Node: "a"}, Logger: hclog.NewNullLogger(), Given: func(spec.App) int { return 1 }, Holds: func(spec.App) bool { return true }, Running: func(string) []uint64 { return nil },
+	d, err := Open(Options{Folder: t.TempDir(), Cores: 2, Cluster: &cluster.View{Node: "a"}, Logger: hclog.NewNullLogger(),
+		Given: func(spec.App) int { return 1 }, Holds: func(spec.App) bool { return true }, Running: func(string) []uint64 { return nil },
 		Config: func() *spec.Cluster { return &spec.Cluster{} }})
 	if err != nil {
 		t.Fatal(err)

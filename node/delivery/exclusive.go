@@ -1,11 +1,11 @@
 package delivery
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"meshnode/node/backup"
 	"meshnode/node/rights"
 	"meshnode/store/spec"
 )
@@ -40,7 +40,6 @@ func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, moves bool) {
 
 // isSQLite reports whether a file begins as a database of SQLite, which is changed in place and has locks of its own.
 func isSQLite(path string) bool {
-	const header = "SQLite format 3\x00"
 	in, err := rights.OpenFolder(filepath.Dir(path), 0)
 	if err != nil {
 		return false
@@ -51,6 +50,5 @@ func isSQLite(path string) bool {
 		return false
 	}
 	defer file.Close()
-	begin, _ := io.ReadAll(io.LimitReader(file, int64(len(header)))) // what cannot be read is no database
-	return string(begin) == header
+	return backup.IsSQLite(file)
 }

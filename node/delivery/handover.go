@@ -75,7 +75,7 @@ func (h *handOvers) collectReplaced(u *usage) (err error) {
 			if inside == "" {
 				continue
 			}
-			setAside := h.d.keepSuperseded(f.Folder)
+			setAside := h.d.left.keepSuperseded(f.Folder)
 			if mode.IsRegular() && !moved[name] { // the app itself has replaced that version
 				setAside = func(home string) error { return moveOut(home, home+".older") }
 			}
@@ -172,7 +172,8 @@ func (h *handOvers) followMove(u *usage, last, next supervisor.Files, name strin
 	if former == name || inside == "" || !slices.Contains(last.Shared, former) {
 		return nil
 	}
-	return withPlace(h.home(u, ""), inside, h.home(u, name), func(s *place) error { return s.moveHome(h.d.keepSuperseded(last.Folder)) })
+	setAside := h.d.left.keepSuperseded(last.Folder)
+	return withPlace(h.home(u, ""), inside, h.home(u, name), func(s *place) error { return s.moveHome(setAside) })
 }
 
 // formerName is where a shared path was when the app had another folder in the project.
@@ -198,7 +199,7 @@ func (h *handOvers) linkNew(u *usage, f supervisor.Files, name string, owner, gr
 	err = withPlace(f.Folder, inside, h.home(u, name), func(s *place) error {
 		switch to := s.in.Leads(s.name); {
 		case has(s.keeps, s.kept):
-			return s.link(h.d.rescuer(s, f, inside))
+			return s.link(h.d.left.rescuer(s, f, inside))
 		case to != "" && !filepath.IsAbs(to): // within the project, where it leads to the same files in each release
 			return nil
 		case !spec.LooksLikeFile(name) && (s.isLinked() || !has(s.in, s.name)):
@@ -215,8 +216,8 @@ func (h *handOvers) linkNew(u *usage, f supervisor.Files, name string, owner, gr
 func (h *handOvers) share(s *place, f supervisor.Files, inside string, overrides bool) error {
 	isWritten := sync.OnceValue(func() writtenTest { return h.d.writtenIn(f) })
 	wins := func(rel string, st unix.Stat_t) bool { return overrides && isWritten()(rel, modified(st)) }
-	if err := s.merge(inside, wins, h.d.keepSuperseded(f.Folder)); err != nil {
+	if err := s.merge(inside, wins, h.d.left.keepSuperseded(f.Folder)); err != nil {
 		return err
 	}
-	return s.link(h.d.rescuer(s, f, inside))
+	return s.link(h.d.left.rescuer(s, f, inside))
 }

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fsnotify/fsnotify"
+
 	"meshnode/node/bundle"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
@@ -123,12 +125,20 @@ func TestNextReleaseReadsTheLastSave(t *testing.T) {
 
 func TestHomeFollowsEachSave(t *testing.T) {
 	r := unpacked(t, opened(t), []string{"db.json"}).start()
+	home, err := fsnotify.NewWatcher()
+	if err == nil {
+		defer home.Close()
+		err = home.Add(r.home(""))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, text := range []string{"1", "2"} {
 		save(t, r.path("db.json"), text)
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-			if got, _ := os.ReadFile(r.home("db.json")); string(got) == text {
-				break
-			} else if time.Now().After(deadline) {
+		for got := []byte(nil); string(got) != text; got, _ = os.ReadFile(r.home("db.json")) {
+			select {
+			case <-home.Events:
+			case <-time.After(time.Minute):
 				t.Fatalf("the home has %q after the save of %q", got, text)
 			}
 		}
@@ -303,7 +313,8 @@ func TestFilesOfRootGoToTheNewUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	next.start()
-	for path, want := range map[string]int{old.home("data"): user, old.home("data/rows"): user, old.home("data/theirs"): 40002, foreign: 0} {
+	for path, want := range map[string]int{old.home("data"): user, old.home("data/rows"): user,
+		old.home("data/theirs"): 40002, foreign: 0} {
 		var st syscall.Stat_t
 		if err := syscall.Lstat(path, &st); err != nil || int(st.Uid) != want {
 			t.Errorf("%s belongs to %d, want %d; %v", path, st.Uid, want, err)
@@ -317,7 +328,7 @@ func TestKilledDuringHandOvers(t *testing.T) {
 	d := withoutMirror(t)
 	if folder := os.Getenv(variable); folder != "" {
 		d.o.Folder = filepath.Dir(filepath.Dir(filepath.Dir(folder)))
-		for fmt.Println("ready"); ; {
+		for fmt.Fprintln(os.Stdout, "ready"); ; {
 			d.AfterExit(supervisor.Spec{Account: supervisor.Account{Files: supervisor.Files{Folder: folder}}})
 		}
 	}
@@ -347,7 +358,8 @@ func TestLostFiles(t *testing.T) {
 	if lost := d.lost(r.worker.Account.Files, nil); len(lost) > 0 {
 		t.Errorf("nothing was written: %v", lost)
 	}
-	for _, name := range []string{"uploads/1", "uploads/geocache.jpg", "shared/1", "logs/app.log", ".next/cache/x", "app.pid", "db.sqlite"} {
+	for _, name := range []string{"uploads/1", "uploads/geocache.jpg", "shared/1", "logs/app.log", ".next/cache/x", "app.pid",
+		"db.sqlite"} {
 		write(t, r.path(name), "x")
 	}
 	save(t, r.path("config.json"), `{"changed": true}`)

@@ -49,7 +49,8 @@ func (h *handOvers) mirrorSaves(watcher *fsnotify.Watcher) {
 				h.mirror(h.usages[filepath.Base(filepath.Dir(folder))])
 			}
 			h.mu.Unlock()
-		case <-watcher.Errors: // the queue was full; the next save is reported again
+		case err := <-watcher.Errors:
+			h.d.log.Debug("a save of a shared file may have been missed", "err", err)
 		}
 	}
 }

@@ -140,7 +140,7 @@ func (d *collector) retire(dir string) bool {
 
 // remove removes a retired folder, and keeps what the app has written there. The caller holds collecting.
 func (d *collector) remove(c *spec.Cluster, dir string) {
-	if err := d.leave(d.madeOf(c, dir)); err != nil {
+	if err := d.left.leave(d.madeOf(c, dir)); err != nil {
 		d.log.Warn("a former release stays, because a file that an app wrote there cannot be kept", "path", dir, "err", err)
 		return
 	}

@@ -34,7 +34,8 @@ func (k *Keyring) SealSecrets(app, old spec.App) (spec.App, error) {
 			return app, api.Errorf(api.CodeInvalid, "set "+name+" in your shell, or remove it from secret_env",
 				"%s has no secret variable %s whose value could be kept", app.Name, name)
 		case spec.IsPlaceholder(value):
-			return app, api.Errorf(api.CodeInvalid, "give the value itself", "the secret variable %s of %s is the text %s", name, app.Name, value)
+			return app,
+				api.Errorf(api.CodeInvalid, "give the value itself", "the secret variable %s of %s is the text %s", name, app.Name, value)
 		case !strings.HasPrefix(value, spec.SealedPrefix):
 			app.Process.SecretEnv[name] = k.seal(purpose, value)
 		default:

@@ -179,10 +179,11 @@ func (p *placer) hosts(app spec.App, busy map[string]int, all map[string]api.Loc
 	var out []reconcile.Host
 	members := p.l.cluster.Members()
 	for name, m := range members {
-		has := app.Placed[name]
-		up := m.Status.Up() && p.store.IsServer(m.ID) && !all[name].Member.NoWorkers
+		has, drained := app.Placed[name], p.store.State().IsDrained(name)
+		up := m.Status.Up() && p.store.IsServer(m.ID) && !all[name].Member.NoWorkers && !drained
 		switch {
 		case !app.Placement.Allows(name, m.Zone, m.Tags):
+		case drained && !app.Placement.Pinned && m.Status.Up():
 		case has == 0 && up, has > 0 && !p.over(app, name):
 			out = append(out, reconcile.Host{Name: name, Busy: busy[name] - has, Away: !up})
 		}

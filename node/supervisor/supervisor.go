@@ -32,13 +32,18 @@ type Options struct {
 	Tie     func(app string) time.Duration // Tie is how long clients wait for a worker that says nothing, rather than go to another one. nil = not at all.
 	Clients func(app string) []string      // Clients are the app's client addresses as of now; they are open here. nil = none are known.
 	// Owner is the app for which the node has a port open, "" for the sites of all apps; false = none. It may be nil.
-	Owner   func(port int) (app string, ok bool)
-	OnLoad  func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. It may be nil.
-	OnExit  func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. It may be nil.
-	Files   FileKeeper                 // Files may be nil.
+	Owner func(port int) (app string, ok bool)
+	Hooks
 	Service ServiceHooks
 	Logger  hclog.Logger
 	Metrics *metrics.Metrics // Metrics may be nil.
+}
+
+// Hooks are told what workers do.
+type Hooks struct {
+	OnLoad func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. It may be nil.
+	OnExit func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. It may be nil.
+	Files  FileKeeper                 // Files may be nil.
 }
 
 func (o *Options) tie(app string) time.Duration {

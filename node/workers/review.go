@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +26,7 @@ type review struct {
 func (r *review) begin(c *spec.Cluster, slots func() []supervisor.Status) (resync bool) {
 	before := r.seen
 	r.seen = c
-	if !r.due.Swap(false) && before != nil {
+	if !r.due.Swap(false) && before != nil && maps.Equal(c.Settings, before.Settings) { // a drain changes all apps
 		for _, name := range c.ChangedApps(before) {
 			r.apps[name] = true
 		}

@@ -58,6 +58,9 @@ const (
 func versionOf(content any) byte {
 	switch c := content.(type) {
 	case *Put:
+		if c.Restored != nil {
+			return version
+		}
 		if c.Hold > 0 {
 			return max(sixthVersion, versionOfApp(c.App))
 		}

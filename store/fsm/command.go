@@ -74,6 +74,8 @@ type Put struct {
 	Hold int `json:"hold,omitempty"`
 	// Share is how many of the connections it has meanwhile, in percent; 0 = as many as its workers get.
 	Share int `json:"share,omitempty"`
+	// Restored is set if the app comes from a snapshot.
+	Restored *spec.Restored `json:"restored,omitempty"`
 }
 
 // Delete forgets an app.
@@ -132,6 +134,9 @@ func (p *Put) normal() (*Put, error) {
 		return nil, fmt.Errorf("hold: %d is not between 0 and %d", put.Hold, spec.MaxTurns)
 	case put.Share < 0 || put.Share > 99 || put.Share > 0 && put.Hold == 0:
 		return nil, fmt.Errorf("share: %d is not between 0 and 99, of a release that is held", put.Share)
+	case put.Restored != nil && (&Place{App: put.App.Name, Placed: put.Restored.Placed}).validate() != nil,
+		put.Restored != nil && !slices.Contains([]spec.Outcome{"", spec.Done, spec.Failed, spec.Skipped}, put.Restored.Step):
+		return nil, errors.New("restored: its step or its servers are not valid")
 	case !put.App.Sealed():
 		return nil, errors.New("secret_env: a value is not sealed") // it would be readable on every disk
 	case !put.App.Web.Hashed():

@@ -162,6 +162,9 @@ func putUnchecked(next *spec.Cluster, p *Put) (*spec.App, error) {
 			return nil, err
 		}
 	}
+	if p.Restored != nil && app.Release != old.Release {
+		restore(&app, p, exists)
+	}
 	if app.Stopped {
 		app.Rollout = spec.Rollout{} // nobody is left to wait for his turn
 	}

@@ -135,3 +135,21 @@ func bytesOf(list []spec.Past) int {
 	}
 	return len(text)
 }
+
+// restore gives a new release the past that it has in a snapshot.
+func restore(app *spec.App, p *Put, exists bool) {
+	r := p.Restored
+	app.Project = cmp.Or(app.Project, r.Project)
+	if r.Step != "" {
+		app.Step, app.Rollout = spec.Step{State: r.Step}, spec.Rollout{}
+	}
+	if r.Step == spec.Failed {
+		app.Step.Why = "it had not ended well when the snapshot was saved"
+	}
+	if !exists {
+		app.Since, app.Placed = cmp.Or(r.Since, app.Since), r.Placed
+	}
+	if app.Job() {
+		app.Ran = spec.Ran{Release: app.Release, Time: p.Time}
+	}
+}

@@ -165,10 +165,16 @@ func (c *Cluster) PendingVersions(app string) (versions []App) {
 
 // WithoutDeployments returns the configuration as a snapshot holds it. Apps that may still go back have their former version.
 func (c *Cluster) WithoutDeployments() *Cluster {
-	strip := func(app App) App {
+	return c.settled(func(app App) App {
 		app.Project, app.Step = "", Step{}
 		return app
-	}
+	})
+}
+
+// Settled is WithoutDeployments, but each app keeps its project and the outcome of its step.
+func (c *Cluster) Settled() *Cluster { return c.settled(func(app App) App { return app }) }
+
+func (c *Cluster) settled(strip func(App) App) *Cluster {
 	out, apps := *c, make(map[string]App, c.Apps.Len())
 	out.Projects, out.Deployments, out.History = nil, nil, make(map[string][]Past, len(c.History))
 	for name, app := range c.Apps.All() {

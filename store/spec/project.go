@@ -80,3 +80,14 @@ func UsesDeployments(a App) bool {
 func HaveSharedPath(a, b App) bool {
 	return slices.ContainsFunc(a.Bundle.SharedPaths, func(path string) bool { return slices.Contains(b.Bundle.SharedPaths, path) })
 }
+
+// Restored is what an app brings from a snapshot besides its settings.
+type Restored struct {
+	Project string `json:"project,omitempty"`
+	// Step is the outcome of its step, which does not run again.
+	Step Outcome `json:"step,omitempty"`
+	// Since is App.Since. A job runs at once only if its release is new.
+	Since int64 `json:"since,omitempty"`
+	// Placed are the servers that have got the data of a pinned app.
+	Placed map[string]int `json:"placed,omitempty"`
+}

@@ -119,7 +119,7 @@ func NormalSetting(key, value string) (string, error) {
 			value = strconv.FormatUint(n, 10)
 		}
 	default:
-		return "", fmt.Errorf("there is no setting %q; there are %s", key, strings.Join(SettingKeys(), ", "))
+		return normalDrain(key, value)
 	}
 	if value == defaults()[key] {
 		return "", nil
@@ -169,6 +169,23 @@ func (c *Cluster) Setting(key string) string {
 	}
 	return defaults()[key]
 }
+
+// A server that is to run no workers has a setting of DrainPrefix and its name, with the value Drained. set does not show it.
+const (
+	DrainPrefix = "drain/"
+	Drained     = "drained"
+)
+
+// normalDrain checks a key that is none of SettingKeys.
+func normalDrain(key, value string) (string, error) {
+	if !strings.HasPrefix(key, DrainPrefix) || value != "" && value != Drained {
+		return "", fmt.Errorf("there is no setting %q; there are %s", key, strings.Join(SettingKeys(), ", "))
+	}
+	return value, nil
+}
+
+// IsDrained reports whether a server was emptied for maintenance.
+func (c *Cluster) IsDrained(node string) bool { return c.Settings[DrainPrefix+node] != "" }
 
 // KeepAlive returns SettingKeepAlive.
 func (c *Cluster) KeepAlive() time.Duration {

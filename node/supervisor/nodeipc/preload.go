@@ -23,10 +23,11 @@ func WritePreload(dir string) (string, error) {
 		err = os.MkdirAll(dir, 0o755)
 	}
 	file := filepath.Join(dir, "preload.cjs")
-	if err == nil {
+	former, missing := os.ReadFile(file)
+	if err == nil && !bytes.Equal(former, text) {
 		err = wholefile.Write(file, text, 0o644)
 	}
-	if err != nil {
+	if err != nil && (missing != nil || len(former) == 0) { // on a full disk the former version's will do, as it does for running workers
 		return "", fmt.Errorf("write the preload script: %w", err)
 	}
 	return file, nil

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/reconcile"
+)
+
+func drainVerb() verb {
+	return verb{
+		name: "drain", args: "<server>", brief: "take the workers off a server for maintenance; it stays a member",
+		more: []string{
+			"Open connections may finish, and apps with total move to other servers. Pinned apps stop and",
+			"wait. The server keeps its vote and passes its clients on, also after a restart, until -undo.",
+		},
+		examples: []string{"meshnode drain web-2", "meshnode drain -undo web-2"},
+		declare: func(fs *flag.FlagSet) action {
+			f, yes := declareChange(fs), declareYes(fs)
+			undo := fs.Bool("undo", false, "give the server workers again")
+			return func(ctx context.Context, c *console, in input) error {
+				if len(in.args) != 1 || len(in.after) > 0 {
+					return usagef("name one server, as `meshnode members` shows it")
+				}
+				return f.with(c, func(client *api.Client) error {
+					if !*undo && !confirmLoss(ctx, c, client, in.args[0], *yes) {
+						return quiet{exitRefused}
+					}
+					return f.drain(ctx, c, client, in.args[0], *undo)
+				})
+			}
+		},
+	}
+}
+
+func declareYes(fs *flag.FlagSet) *bool {
+	return fs.Bool("yes", false, "do not ask, although apps or data exist only on that server")
+}
+
+// drained is the answer of drain -json.
+type drained struct {
+	Node    string `json:"node"`
+	Drained bool   `json:"drained"` // false after -undo
+}
+
+func (f *changeFlags) drain(ctx context.Context, c *console, client *api.Client, node string, undo bool) error {
+	if _, err := api.Ask(ctx, client, api.OpDrain, api.DrainRequest{Undo: undo}, node); err != nil {
+		return err
+	}
+	if !undo && !f.detach {
+		bounded, cancel := context.WithTimeout(ctx, f.wait)
+		defer cancel()
+		err := until(bounded, api.Watch(bounded, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {
+			return !slices.ContainsFunc(all, func(w api.WorkerStatus) bool { return w.Node == node })
+		})
+		if errors.As(err, new(*leftError)) {
+			return fmt.Errorf("%w; the workers on %s end when their connections are done", err, node)
+		} else if err != nil {
+			return err
+		}
+	}
+	switch {
+	case f.json:
+		return c.printJSON(drained{Node: node, Drained: !undo})
+	case undo:
+		return c.print("%s gets workers again", node)
+	case f.detach:
+		return c.print("%s is being drained", node)
+	}
+	return c.print("%s runs no workers; after the maintenance: meshnode drain -undo %s", node, api.Word(node))
+}
+
+// confirmLoss names what only one server has, and asks if somebody is at the terminal. An empty node is the one that answers.
+func confirmLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
+	status, err := client.Status(ctx)
+	if err != nil {
+		return true // the verb itself reports a node that does not answer
+	}
+	if node == "" {
+		node = status.Node
+	}
+	names := make([]string, len(status.Apps))
+	for i, app := range status.Apps {
+		names[i] = app.App
+	}
+	apps, err := client.Apps(ctx, names)
+	losses := onlyOn(node, status, apps)
+	if err != nil {
+		losses = []string{fmt.Sprintf("it is not known which apps and data only %s has: %v", node, err)}
+	}
+	for _, loss := range losses {
+		c.say("warning: %s", loss)
+	}
+	if len(losses) > 0 && c.typed && !yes && !c.confirm("Go on?") {
+		c.say("meshnode: nothing was changed")
+		return false
+	}
+	return true
+}
+
+// onlyOn says which apps and which data the cluster lacks without a server.
+func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
+	at := slices.IndexFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node })
+	if at < 0 {
+		return nil
+	}
+	m, paths := status.Members[at], make(map[string][]string)
+	isOther := func(h reconcile.Host) bool { return h.Name != node }
+	for _, name := range slices.Sorted(maps.Keys(apps)) {
+		app := apps[name]
+		runs := app.Placed[node] > 0 || app.Placement.Total == 0 && (!m.NoWorkers || m.Drained) &&
+			app.Placement.Allows(node, m.Zone, m.Tags)
+		if runs {
+			paths[app.Bundle.Project] = append(paths[app.Bundle.Project], app.Bundle.SharedPaths...)
+		}
+		switch {
+		case !runs:
+		case app.Placement.Pinned:
+			losses = append(losses, fmt.Sprintf("%s is pinned to %s, where its data is, and does not move to another server", name, node))
+		case !app.Stopped && !slices.ContainsFunc(mayRun(status, app.Placement), isOther):
+			losses = append(losses, fmt.Sprintf("%s stops, because no other server may run it", name))
+		}
+	}
+	for _, project := range slices.Sorted(maps.Keys(paths)) {
+		if all := slices.Compact(slices.Sorted(slices.Values(paths[project]))); len(all) > 0 {
+			losses = append(losses, fmt.Sprintf("only %s has what %s has written there to %s; meshnode snapshot save -shared keeps a copy",
+				node, project, strings.Join(all, ", ")))
+		}
+	}
+	return losses
+}

@@ -1,0 +1,58 @@
+package cluster
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
+	"meshnode/e2e/traffic"
+)
+
+// The node is upgraded to a version with another preload script, crashes, and its server is restarted, all without room on its disk.
+func TestFullDiskStopsNoSite(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 1)
+	if !l.Spaces() {
+		t.Skip("needs root")
+	}
+	n := l.Host(1).Prepare()
+	l.MountMemory(n.Dir, 300)
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	p := project.New(t, l, n, "name: shop, script: server.js, hosts: [shop.test], tls: off, shared_paths: [uploads]",
+		"name: single, script: server.js, env: { PORT: 3001 }, hosts: [single.test], tls: off, total: 1, shared_paths: [db.json]")
+	p.Release("1", 0, "-settle", "0")
+	fixture.RunShell(t, n.Dir, "echo // >> run/preload.cjs")
+	_ = exec.CommandContext(t.Context(), "cp", "/dev/zero", filepath.Join(n.Dir, "other-data")).Run() // it ends when the disk is full
+	serves := func(after string) {
+		for _, host := range []string{"shop.test", "single.test"} {
+			lab.Eventually(t, 30*time.Second, func() error {
+				if answer, err := traffic.AskSite(t.Context(), l, n.URL(80, "/"), host); answer != "1" {
+					return fmt.Errorf("after %s, %s answers %q: %w", after, host, answer, err)
+				}
+				return nil
+			})
+		}
+		suite.AwaitOutput(t, n, "is full", "status")
+	}
+	n.Must("upgrade", lab.Binary(t))
+	serves("an upgrade")
+	crashed := n.Inner()
+	if err := syscall.Kill(crashed, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	lab.Eventually(t, 10*time.Second, func() error { return suite.Gone(crashed) })
+	serves("a crash")
+	n.SignalAll(syscall.SIGKILL)
+	n.Kill()
+	n.Restart()
+	serves("a restart of the server")
+}

@@ -1,0 +1,154 @@
+package deploys
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
+)
+
+// newServers starts a cluster on the lab's hosts from first to last, with the lab's key.
+func newServers(l *lab.Lab, first, last int) (nodes []*lab.Node) {
+	for i := first; i <= last; i++ {
+		nodes = append(nodes, l.Host(i).Start("-join", l.Host(first).IP+":7946"))
+	}
+	for _, n := range nodes {
+		n.Voters(30*time.Second, len(nodes), 1)
+	}
+	return nodes
+}
+
+// An admin saves a snapshot from elsewhere. Servers of other names get everything back from it, and a damaged copy changes nothing.
+func TestSnapshotBringsAProjectBack(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l, dir := lab.New(t, 4), t.TempDir()
+	old, file, admin := newServers(l, 1, 2), filepath.Join(dir, "backup.snap"), filepath.Join(dir, "ci.pem")
+	p := project.New(t, l, old[0], project.Migration+", on: { node: h2 }",
+		"name: shop, script: server.js, total: 1, on: { node: h2 }, shared_paths: [uploads], secret_env: { GREETING: sesame }",
+		"name: report, script: migrate.sh, total: 1, autorestart: false, cron: '0 3 1 1 *'")
+	p.Release("1", 0, "-settle", "0")
+	p.ExpectAnswer(3000, "/write", "1sesame")
+	lab.SelfSigned(t, dir, "shop.test")
+	old[0].Must("cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	old[0].Must("operator", "create", "-role", "admin", "-out", admin, "ci")
+	asAdmin := func(n *lab.Node, args ...string) []byte {
+		command := n.Command(lab.Binary(t), append([]string{args[0], "-addr", n.IP + ":7946", "-cert", admin}, args[1:]...)...)
+		out, err := command.Output()
+		if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+			t.Fatalf("%v: %v\n%s", args, err, failed.Stderr)
+		}
+		return out
+	}
+	whole, runs := asAdmin(old[0], "snapshot", "save", "-shared", "-"), strings.Join(p.Noted("runs"), " ")
+	old[1].Kill()
+	suite.AwaitOutput(t, old[0], "failed", "members")
+	if r := old[0].Run("snapshot", "save", "-shared", file); r.Code != 1 || !strings.Contains(r.Err, "lacks the shared paths of h2") {
+		t.Errorf("without h2: exit %d\n%s", r.Code, r.Err)
+	}
+	old[0].Kill()
+
+	p.N = newServers(l, 3, 4)[1]
+	altered := strings.Replace(string(whole), "uploads/photo", "uploads/phono", 1)
+	for _, damaged := range []string{string(whole[:len(whole)-2048]), altered} {
+		r := p.N.Run("snapshot", "restore", "-yes", fixture.WriteFile(t, file, damaged))
+		if r.Code != 1 || !strings.Contains(r.Err, "damaged or cut short") || strings.Contains(p.N.Must("status").Out, "shop") {
+			t.Errorf("a damaged file: exit %d\n%s", r.Code, r.Err)
+		}
+	}
+	r := p.N.Must("snapshot", "restore", "-yes", fixture.WriteFile(t, file, string(whole)))
+	project.ExpectText(t, r, "h3 takes the place of the server h2", "the certificate of shop.test comes back")
+	p.ExpectAnswer(3000, "/", "1sesame")
+	p.ExpectAnswer(3000, "/uploads", "[photo]")
+	p.ExpectRuns(runs)
+	if certificates := asAdmin(p.N, "cert", "list"); !strings.Contains(string(certificates), "shop.test") {
+		t.Errorf("the certificates are:\n%s", certificates)
+	}
+	r = p.N.Must("snapshot", "restore", "-yes", file)
+	project.ExpectText(t, r, "shop: unchanged", "shared/shop on h3 has files, which stay")
+}
+
+// peakMemory is the most memory that a process has had, in MB.
+func peakMemory(t *testing.T, pid int) int {
+	t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	kilobytes, _ := strconv.Atoi(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindStringSubmatch(string(status))[1])
+	return kilobytes >> 10
+}
+
+func writeRandom(t *testing.T, path string, bytes int64) {
+	t.Helper()
+	file, err := os.Create(path)
+	if err == nil {
+		_, err = io.CopyN(file, rand.Reader, bytes)
+	}
+	if err = errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// 2 GB travel from one server through another to the command, and back: a release of 256 MB, a large file and 20,000 small ones.
+func TestLargeBackupNeedsLittleMemory(t *testing.T) {
+	if !suite.Full() {
+		t.Skip("make test-deploys runs it")
+	}
+	l, file := lab.New(t, 4), filepath.Join(t.TempDir(), "backup.snap")
+	nodes := newServers(l, 1, 2)
+	p := project.New(t, l, nodes[0], "name: shop, script: server.js, total: 1, on: { node: h2 }, shared_paths: [uploads]")
+	writeRandom(t, filepath.Join(p.Dir, "assets"), 256<<20)
+	nodes[0].Must("set", "deploy_rate=0")
+	p.Release("1", 0)
+	writeRandom(t, filepath.Join(nodes[1].Dir, "shared/shop/uploads/video"), 1<<30)
+	for i := range 20_000 {
+		writeRandom(t, filepath.Join(nodes[1].Dir, "shared/shop/uploads", strconv.Itoa(i)), 40<<10)
+	}
+	measure := func(nodes []*lab.Node, args ...string) {
+		added := 0
+		for _, n := range nodes {
+			fixture.WriteFile(t, fmt.Sprintf("/proc/%d/clear_refs", n.Inner()), "5") // the peak begins anew
+			added -= peakMemory(t, n.Inner())
+		}
+		command := exec.CommandContext(t.Context(), lab.Binary(t), append([]string{"snapshot", "-data-dir", nodes[0].Dir}, args...)...)
+		out, err := command.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+		own := int(command.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10)
+		for _, n := range nodes {
+			added += peakMemory(t, n.Inner())
+		}
+		if t.Logf("%s: the command had %d MB, and both nodes %d MB more than before\n%s", args[0], own, added, out); own+added >= 100 {
+			t.Error("that is not less than 100 MB")
+		}
+	}
+	measure(nodes, "save", "-shared", file)
+	for _, n := range nodes {
+		n.Kill()
+	}
+	nodes = newServers(l, 3, 4)
+	p.N = nodes[0]
+	measure(nodes, "restore", "-yes", file)
+	lab.Eventually(t, 2*time.Minute, func() error {
+		if list, err := p.Answer(3000, "/uploads"); strings.Count(list, ",") != 20_000 {
+			return fmt.Errorf("the uploads are %.50s: %w", list, err)
+		}
+		return nil
+	})
+}

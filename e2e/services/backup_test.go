@@ -1,0 +1,64 @@
+package services
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+)
+
+const backedUpShop = `apps:
+  - { name: migrate, script: migrate.sh, total: 1, autorestart: false, secret_env: [PGPASSWORD] }
+  - { name: shop, script: server.js, hosts: [shop.test], tls: manual, secret_env: [PGPASSWORD] }
+  - { name: uploads, script: server.js, hosts: [shop.test], paths: [/uploads], tls: manual, total: 1, shared_paths: [uploads],
+      env: { PORT: 3001 } }`
+
+const backedUpServer = `const fs = require('fs'), { execSync } = require('child_process')
+require('http').createServer((q, s) => {
+  if (q.url === '/uploads/new') fs.writeFileSync('uploads/photo', 'a picture')
+  s.end(q.url.startsWith('/uploads') ? fs.readFileSync('uploads/photo') : execSync(%q))
+}).listen(process.env.PORT || 3000)`
+
+// lostCluster destroys three servers with a project, PostgreSQL, a certificate and uploads, and the project's source too.
+func lostCluster(t *testing.T, d *debianLab) {
+	steps, offSite := d.blocks, t.TempDir()
+	d.blocks = codeBlocks(t, "services.md")["PostgreSQL as an app"]
+	d.follow(3)
+	lab.SelfSigned(t, offSite, "shop.test")
+	d.sh(1, fmt.Sprintf("meshnode cert import %s/cert.pem %[1]s/key.pem; mkdir source", offSite))
+	d.write(1, "source/meshnode.yaml", backedUpShop)
+	d.write(1, "source/migrate.sh", sqlAt(5432, "create table orders (item text); insert into orders values ('a book')"))
+	d.write(1, "source/server.js", fmt.Sprintf(backedUpServer, sqlAt(5432, "select item from orders")))
+	d.sh(1, "meshnode deploy source")
+	ask := func(host int, path string) string {
+		return fmt.Sprintf("curl -sSf --cacert %s/cert.pem --resolve shop.test:443:%s https://shop.test%s", offSite, d.Host(host).IP, path)
+	}
+	d.await(1, ask(2, "/uploads/new"), "a picture")
+	d.blocks = steps
+	d.follow(1)
+	d.sh(1, "mv backup.snap shop.dump "+offSite)
+
+	for i, n := range d.nodes {
+		n.SignalAll(syscall.SIGKILL)
+		n.Kill()
+		for _, disk := range []string{n.Dir, filepath.Join(d.dir, fmt.Sprint("h", i+1))} {
+			if err := os.RemoveAll(disk); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for _, n := range d.nodes {
+		n.Restart()
+	}
+	d.nodes[0].Voters(time.Minute, 3, 3)
+	d.sh(1, fmt.Sprintf("cp %s/backup.snap %[1]s/shop.dump .", offSite))
+	d.follow(1)
+	for host := 1; host <= 3; host++ {
+		d.await(1, ask(host, "/"), "a book")
+		d.await(1, ask(host, "/uploads"), "a picture")
+	}
+}

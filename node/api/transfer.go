@@ -1,0 +1,96 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+// errorTrailer holds the error of an answer that had begun.
+const errorTrailer = "Meshnode-Error"
+
+// TransferOperation is one whose request and answer are streams of any length. They end when no byte moves for stallTime.
+type TransferOperation struct{ pattern, role, word string }
+
+const stallTime = 10 * time.Minute
+
+// Transfer is one use of a TransferOperation.
+type Transfer struct {
+	Parts []string              // the open parts of the path
+	Query string                // without "?"
+	Send  io.Reader             // nil = nothing
+	Read  func(io.Reader) error // reads the answer
+}
+
+// By returns the operation as answered by f, which reads all of in before it writes to out.
+func (o TransferOperation) By(f func(ctx context.Context, r Request, in io.Reader, out io.Writer) error) Route {
+	return Route{pattern: o.pattern, role: o.role, word: o.word, transfer: f}
+}
+
+// Has reports whether the request's address has a parameter.
+func (r Request) Has(name string) bool { return r.http.URL.Query().Has(name) }
+
+// movingStream renews the time limits of a request with each read and write.
+type movingStream struct {
+	w       http.ResponseWriter
+	body    io.Reader
+	started bool
+}
+
+func (m *movingStream) renew() {
+	control := http.NewResponseController(m.w)
+	_ = control.SetWriteDeadline(time.Now().Add(stallTime)) // the next write fails too
+}
+
+func (m *movingStream) Read(b []byte) (int, error) {
+	control := http.NewResponseController(m.w)
+	_ = control.SetReadDeadline(time.Now().Add(stallTime))
+	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // see readBody
+	return m.body.Read(b)
+}
+
+func (m *movingStream) Write(b []byte) (int, error) {
+	m.renew()
+	m.started = true
+	return m.w.Write(b)
+}
+
+func (s *Server) serveTransfer(w http.ResponseWriter, r *http.Request, route Route, rec *draft) {
+	w.Header().Set("Trailer", errorTrailer)
+	stream := &movingStream{w: w, body: r.Body}
+	err := route.transfer(r.Context(), Request{http: r, record: rec}, stream, stream)
+	s.finish(rec, nil, err)
+	if stream.renew(); err != nil && !stream.started {
+		_, _ = io.Copy(io.Discard, stream) // a client that still sends would see a broken connection, and not the reason
+		stream.renew()
+		s.fail(w, r, err)
+	} else if err != nil {
+		if text, err := json.Marshal(toError(err)); err == nil { // without it the answer is only cut short
+			w.Header().Set(errorTrailer, string(text))
+		}
+	}
+}
+
+// Transfer carries out an operation with streams. It returns the node's error also if the answer had begun.
+func (c *Client) Transfer(ctx context.Context, o TransferOperation, t Transfer) error {
+	method, path := pathOf(o.pattern, t.Parts)
+	request, err := http.NewRequestWithContext(ctx, method, "http://node"+path+"?"+t.Query, t.Send)
+	if err != nil {
+		return fmt.Errorf("make the request: %w", err)
+	}
+	response, err := c.do(request, c.patient)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	err = t.Read(response.Body)
+	_, _ = io.CopyN(io.Discard, response.Body, maxBody) // the trailer follows the body
+	var failed Error
+	if json.Unmarshal([]byte(response.Trailer.Get(errorTrailer)), &failed) == nil {
+		return &failed
+	}
+	return err
+}

@@ -1,0 +1,161 @@
+package backup
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// folderOf makes a folder of pairs of name and text.
+func folderOf(t *testing.T, files ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for pair := range slices.Chunk(files, 2) {
+		path := filepath.Join(dir, pair[0])
+		must(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(pair[1]), 0o640))
+	}
+	return dir
+}
+
+func snapshotOf(t *testing.T, dir string) []byte {
+	t.Helper()
+	var out bytes.Buffer
+	w := NewWriter(&out)
+	must(t, w.AddTree(dir, SharedName("web-1", "shop")), w.Close())
+	if len(w.Summary.Notes) > 0 {
+		t.Error(w.Summary.Notes)
+	}
+	return out.Bytes()
+}
+
+func expectFile(t *testing.T, path, want string) {
+	t.Helper()
+	if got, err := os.ReadFile(path); string(got) != want || err != nil {
+		t.Errorf("%s has %q, want %q: %v", path, got, want, err)
+	}
+}
+
+func TestFilesComeBackAsTheyWere(t *testing.T) {
+	odd := "uploads/" + strings.Repeat("long ", 40) + "\xff\nü"
+	from, to := folderOf(t, "db.json", "{}", odd, "picture"), t.TempDir()
+	must(t, os.Symlink("/etc/passwd", filepath.Join(from, "link")), os.Mkdir(filepath.Join(from, "empty"), 0o750))
+	_, err := Extract(bytes.NewReader(snapshotOf(t, from)), to)
+	must(t, err)
+	expectFile(t, filepath.Join(to, "shop", odd), "picture")
+	for _, name := range []string{"db.json", "link", "empty"} {
+		was, _ := os.Lstat(filepath.Join(from, name))
+		is, err := os.Lstat(filepath.Join(to, "shop", name))
+		if err != nil || is.Mode() != was.Mode() || is.Mode().IsRegular() && is.ModTime().Unix() != was.ModTime().Unix() {
+			t.Errorf("%s was %v and is %v: %v", name, was, is, err)
+		}
+	}
+}
+
+func TestNoFileIsReplaced(t *testing.T) {
+	snapshot := snapshotOf(t, folderOf(t, "app.db", "old", "uploads/1.jpg", "picture"))
+	to := folderOf(t, "shop/app.db", "new")
+	if kept, err := Extract(bytes.NewReader(snapshot), to); err != nil || !slices.Equal(kept, []string{"shop"}) {
+		t.Errorf("%v, %v", kept, err)
+	}
+	expectFile(t, filepath.Join(to, "shop/app.db"), "new")
+	to = folderOf(t, "shop/other/1.jpg", "another app's")
+	must(t, os.Mkdir(filepath.Join(to, "shop/uploads"), 0o755))
+	if kept, err := Extract(bytes.NewReader(snapshot), to); err != nil || len(kept) > 0 {
+		t.Errorf("%v, %v", kept, err)
+	}
+	expectFile(t, filepath.Join(to, "shop/other/1.jpg"), "another app's")
+	expectFile(t, filepath.Join(to, "shop/uploads/1.jpg"), "picture")
+}
+
+// Each byte is changed, and the file is cut at each length. It is refused, unless the byte was only padding.
+func TestDamageIsFound(t *testing.T) {
+	whole := snapshotOf(t, folderOf(t, "db.json", "orders"))
+	content := func(b []byte) (text string, err error) {
+		summary, err := Read(bytes.NewReader(b), func(h *tar.Header, body io.Reader) error {
+			data, err := io.ReadAll(body)
+			text += fmt.Sprint(h.Name, h.Mode, h.Uid, h.ModTime, string(data))
+			return err
+		})
+		return text + fmt.Sprint(summary), err
+	}
+	want, err := content(whole)
+	must(t, err)
+	for i := range len(bytes.TrimRight(whole, "\x00")) {
+		altered := bytes.Clone(whole)
+		altered[i] ^= 1
+		if got, err := content(altered); err == nil && got != want {
+			t.Fatalf("a change of byte %d gives %s", i, got)
+		}
+		if _, err := content(whole[:i]); !errors.Is(err, ErrDamaged) {
+			t.Fatalf("the first %d bytes: %v", i, err)
+		}
+	}
+	to := t.TempDir()
+	_, err = Extract(bytes.NewReader(whole[:len(whole)-2048]), to)
+	if left, _ := os.ReadDir(to); !errors.Is(err, ErrDamaged) || len(left) > 0 {
+		t.Errorf("%v, and %v are left", err, left)
+	}
+}
+
+// The writer moves amounts between the rows of a table of 2 MB, so their sum is 0 at every moment.
+const sqliteWriter = `import random, sqlite3, sys
+db = sqlite3.connect(sys.argv[1], timeout=60)
+db.executescript(f"""pragma journal_mode = {sys.argv[2]}; pragma synchronous = off; pragma wal_autocheckpoint = 10;
+  create table accounts (amount, padding);""")
+db.executemany("insert into accounts values (0, zeroblob(2000))", [()] * 1000)
+db.commit()
+print(flush=True)
+while True:
+    for change in (1, -1):
+        db.execute("update accounts set amount = amount + ? where rowid = ?", (change, random.randint(1, 1000)))
+    db.commit()`
+
+const sqliteCheck = `import sqlite3, sys
+for path in sys.argv[1:]:
+    db = sqlite3.connect(path)
+    print(*db.execute("pragma integrity_check").fetchone(), *db.execute("select sum(amount) from accounts").fetchone())`
+
+func TestDatabaseInUseIsSavedWhole(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3 for SQLite")
+	}
+	for _, mode := range []string{"wal", "delete"} {
+		from, copies := t.TempDir(), []string{"-c", sqliteCheck}
+		writer := exec.CommandContext(t.Context(), "python3", "-c", sqliteWriter, filepath.Join(from, "app.db"), mode)
+		out, err := writer.StdoutPipe()
+		must(t, err, writer.Start())
+		_, err = bufio.NewReader(out).ReadString('\n')
+		must(t, err)
+		for range 10 {
+			var snapshot bytes.Buffer
+			w, to := NewWriter(&snapshot), t.TempDir()
+			must(t, w.AddTree(from, SharedName("web-1", "shop")), w.Close())
+			root, err := os.OpenRoot(to)
+			must(t, err)
+			_, err = Read(&snapshot, extractor{root: root, ids: make(map[string]int)}.add)
+			must(t, err, root.Close())
+			copies = append(copies, filepath.Join(to, "shop/app.db"))
+		}
+		_, _ = writer.Process.Kill(), writer.Wait()
+		if got,
+			err := exec.CommandContext(t.Context(), "python3", copies...).CombinedOutput(); string(got) != strings.Repeat("ok 0\n", 10) {
+			t.Errorf("%s: %v\n%s", mode, err, got)
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/mesh"
+	"meshnode/node/api"
+	"meshnode/node/backup"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// backup writes a snapshot with the files of the running releases, and on request with all servers' shared paths.
+func (c *rescue) backup(ctx context.Context, r api.Request, _ io.Reader, out io.Writer) error {
+	state, current, err := c.agreedState(ctx)
+	if err != nil {
+		return err
+	}
+	state = state.Settled()
+	raw, err := fsm.EncodeState(state)
+	if err != nil {
+		return err
+	}
+	w := backup.NewWriter(out)
+	w.Summary.Node, w.Summary.Current = c.cluster.Node, current
+	if err = w.AddBytes(backup.Configuration, raw); err == nil && r.Has("shared") {
+		err = c.addAllShared(ctx, w)
+	}
+	if err == nil {
+		err = c.addReleases(ctx, w, state)
+	}
+	if err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
+	members := c.cluster.Members()
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		var err error
+		begun := false
+		switch m := members[name]; {
+		case name == c.cluster.Node:
+			begun, err = true, c.o.Workers.Files.AddShared(w)
+		case m.Status == mesh.Left:
+		case !m.Status.Up():
+			err = errors.New("it is down")
+		default:
+			err = c.cluster.Client(m).Transfer(ctx, api.OpLocalBackup, api.Transfer{Read: func(part io.Reader) error {
+				begun = true
+				return w.Append(part)
+			}})
+		}
+		if err != nil && begun {
+			return fmt.Errorf("save the shared paths of %s: %w", name, err)
+		} else if err != nil {
+			w.Summary.Missing = append(w.Summary.Missing, fmt.Sprintf("the shared paths of %s: %v", name, err))
+		}
+	}
+	return nil
+}
+
+func (c *rescue) localBackup(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
+	w := backup.NewWriter(out)
+	if err := c.o.Workers.Files.AddShared(w); err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+// addReleases adds the files of each app's stable release. Releases have most chunks in common.
+func (c *rescue) addReleases(ctx context.Context, w *backup.Writer, state *spec.Cluster) error {
+	entries, export := 0, c.o.Workers.Files.NewExport()
+	for name, app := range state.Apps.All() {
+		var failed error
+		app, _ = state.For(app, "")
+		err := export.Add(ctx, app.Bundle, func(chunks []byte) error {
+			entries++
+			failed = w.AddBytes(fmt.Sprint(backup.ChunksPrefix, entries), chunks)
+			return failed
+		})
+		if failed != nil || ctx.Err() != nil {
+			return err
+		} else if err != nil && !app.Stopped {
+			w.Summary.Missing = append(w.Summary.Missing, fmt.Sprintf("the files of %s: %v", name, err))
+		} else if err != nil {
+			w.Note("the files of the stopped app %s are on no server", name)
+		}
+	}
+	return nil
+}
+
+// restoreShared passes shared folders on to the server that is to have them. The answer names the projects whose files stay.
+func (c *rescue) restoreShared(ctx context.Context, r api.Request, in io.Reader, out io.Writer) error {
+	node := r.Part("node")
+	if node == c.cluster.Node {
+		return c.restoreLocalShared(ctx, r, in, out)
+	}
+	m, known := c.cluster.Members()[node]
+	if !known {
+		return api.Errorf(api.CodeNotFound, "see: meshnode members", "there is no server %q", node)
+	}
+	return c.cluster.Client(m).Transfer(ctx, api.OpLocalRestoreShared, api.Transfer{Send: in, Read: func(answer io.Reader) error {
+		_, err := io.Copy(out, answer)
+		return err
+	}})
+}
+
+func (c *rescue) restoreLocalShared(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
+	kept, err := c.o.Workers.Files.RestoreShared(in)
+	if err != nil {
+		return fmt.Errorf("restore the shared paths on %s: %w", c.cluster.Node, err)
+	}
+	_, err = io.WriteString(out, strings.Join(kept, "\n"))
+	return err
+}
+
+// restoreRecords adds the certificates and operators of a snapshot that the cluster lacks.
+func (c *rescue) restoreRecords(ctx context.Context, _ api.Request, in api.RestoredRecords) (api.None, error) {
+	if len(in.Operators) > 0 && api.CallerOf(ctx).Via != api.ViaSocket { // as with operator create
+		return api.None{}, api.Errorf(api.CodeForbidden, "restore again on a server", "only a user of a server may restore operators")
+	}
+	var commands []fsm.Command
+	for name, s := range in.Secrets {
+		if c.keys == nil {
+			return api.None{}, api.Errorf(api.CodeInvalid, "start the servers with the former cluster key", "this node runs with -insecure")
+		} else if _, err := c.keys.OpenShared(name, s.Text); err != nil {
+			return api.None{}, api.Errorf(api.CodeInvalid, "start the servers with the former cluster key", "%s: %v", name, err)
+		}
+		if _, has := c.cluster.State().Secrets[name]; !has {
+			commands = append(commands, fsm.Command{Secret: &fsm.Secret{Name: name, Text: s.Text, Time: s.Time}})
+		}
+	}
+	for name, o := range in.Operators {
+		if _, has := c.cluster.State().Operators[name]; !has {
+			commands = append(commands, fsm.Command{Operator: &fsm.Operator{Name: name, Operator: &o}})
+		}
+	}
+	for _, command := range commands {
+		if _, err := c.cluster.Propose(ctx, command); err != nil {
+			return api.None{}, err
+		}
+	}
+	return api.None{}, nil
+}
+
+// awaitsFiles reports whether a restored app has no files on any server. It is created stopped then, and keeps its secrets.
+func (c *apps) awaitsFiles(ctx context.Context, r api.StartRequest, checked map[string]bool) bool {
+	old, exists := c.cluster.State().Apps.Lookup(r.App.Name)
+	return r.Restored != nil && (!exists || old.Stopped) && api.CodeOf(c.checkFiles(ctx, r.App.Bundle, checked)) == api.CodeNotFound
+}

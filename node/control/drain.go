@@ -1,0 +1,46 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"meshnode/node/api"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// drain takes all workers off a server, or gives it workers again.
+func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (api.Change, error) {
+	node, value := r.Part("node"), ""
+	if _, known := c.cluster.Members()[node]; !known && !c.cluster.State().IsDrained(node) {
+		return api.Change{}, api.Errorf(api.CodeNotFound, "see: meshnode members", "there is no server %q", node)
+	}
+	if api.Note(ctx, "node", node); in.Undo {
+		api.Note(ctx, "undo", "true")
+	} else if older := c.older(ctx, fsm.VersionOfDeployments); len(older) > 0 {
+		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade that server first",
+			"the server %s runs an older release of meshnode, or does not answer; an older one cannot drain a server", older[0])
+	} else {
+		value = spec.Drained
+	}
+	index, err := c.cluster.Propose(ctx, fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.DrainPrefix + node: value}}})
+	return api.Change{Index: index}, err
+}
+
+// drainWarnings remind of a server that was emptied for maintenance.
+func (c *local) drainWarnings() []api.Warning {
+	state, node := c.cluster.State(), c.cluster.Node
+	if !state.IsDrained(node) {
+		return nil
+	}
+	what := node + " is drained, and runs no workers"
+	apps := maps.Collect(state.Apps.All())
+	for _, name := range slices.Sorted(maps.Keys(apps)) {
+		if app := apps[name]; app.Placement.Pinned && app.Placed[node] > 0 && !app.Stopped {
+			what += fmt.Sprintf("; %s is pinned there and waits", name)
+		}
+	}
+	return []api.Warning{{What: what, Remedy: "after the maintenance: meshnode drain -undo " + api.Word(node)}}
+}
