@@ -56,8 +56,23 @@ func matchServers(from *snapshotFile, members []api.MemberStatus) successors {
 	return s
 }
 
-// place returns a new app for the present servers, and what it brings from the snapshot.
-func (s successors) place(app, saved spec.App) (spec.App, *spec.Restored) {
+// rename returns a snapshot's configuration with the present servers in the apps' rules. An app that still waits for a server goes on so.
+func (s successors) rename(have, from *spec.Cluster) *spec.Cluster {
+	out := *from
+	for name, app := range from.Apps.All() {
+		app = app.Clone()
+		for i, node := range app.Placement.Nodes {
+			if s.of[node] != "" && !slices.Contains(have.Apps.Named(name).Placement.Nodes, node) {
+				app.Placement.Nodes[i] = s.of[node]
+			}
+		}
+		out.Apps = out.Apps.With(name, app)
+	}
+	return &out
+}
+
+// restored returns what an app brings from the snapshot.
+func (s successors) restored(saved spec.App) *spec.Restored {
 	restored := &spec.Restored{Project: saved.Project, Step: saved.Step.State, Since: saved.Since, Placed: make(map[string]int)}
 	if restored.Step == spec.Running {
 		restored.Step = spec.Failed
@@ -67,14 +82,7 @@ func (s successors) place(app, saved spec.App) (spec.App, *spec.Restored) {
 			restored.Placed[s.of[node]] += workers
 		}
 	}
-	nodes := slices.Clone(app.Placement.Nodes)
-	for i, node := range nodes {
-		if s.of[node] != "" && app.Modified == 0 {
-			nodes[i] = s.of[node]
-		}
-	}
-	app.Placement.Nodes = slices.Compact(nodes)
-	return app, restored
+	return restored
 }
 
 // text says where the files of a snapshot go.

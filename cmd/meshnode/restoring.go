@@ -123,7 +123,8 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 	if err != nil {
 		return err
 	}
-	r, servers := restoring(have, from.state), matchServers(from, status.Members)
+	servers := matchServers(from, status.Members)
+	r := restoring(have, servers.rename(have, from.state))
 	for _, gap := range from.Missing {
 		r.notes = append(r.notes, "warning: the snapshot lacks "+gap)
 	}
@@ -174,8 +175,7 @@ func (r restoration) change(have *spec.Cluster, servers successors) change {
 				return client.Delete(ctx, name)
 			}
 			old, known := have.Apps.Lookup(name)
-			request := api.StartRequest{Replace: known}
-			request.App, request.Restored = servers.place(r.want[name], r.saved[name])
+			request := api.StartRequest{App: r.want[name], Replace: known, Restored: servers.restored(r.saved[name])}
 			changed, err := put(ctx, client, old, request)
 			if api.CodeOf(err) == api.CodeInvalid && strings.Contains(err.Error(), `unknown field "restored"`) { // an older node
 				request.Restored = nil
