@@ -59,7 +59,11 @@ func restoring(have, from *spec.Cluster) restoration {
 		app.Standing = spec.Standing{Modified: old.Modified, Learned: old.Learned}
 		app.Order = app.Order.Lasting()
 		r.want[name] = app
-		r.apps = append(r.apps, compare(old, app, known))
+		p := compare(old, app, known)
+		if !known && !app.Bundle.IsZero() { // its keys would fill the screen
+			p.Changes = nil
+		}
+		r.apps = append(r.apps, p)
 	}
 	keys := maps.Clone(have.Settings)
 	if keys == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -104,5 +105,36 @@ func TestCertificatesByACME(t *testing.T) {
 	t.Logf("a fourth server serves a certificate %s after it has joined", time.Since(begun).Round(time.Millisecond))
 	if out := n.Output(); strings.Contains(out, "PRIVATE KEY") {
 		t.Errorf("a key is in the log: %s", out)
+	}
+}
+
+// A restored cluster serves the certificate that a CA gave to the lost one, and orders none.
+func TestOrderedCertificateIsRestored(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	if !l.Spaces() {
+		t.Skip("needs network namespaces")
+	}
+	const site = "shop.example.com"
+	ca, root := startAuthority(t, l.Host(3), map[string]string{site: l.Host(1).IP})
+	var nodes []*lab.Node
+	for i := range 2 {
+		n := l.Host(i + 1).Prepare()
+		n.Env = []string{"SSL_CERT_FILE=" + root}
+		n.Restart()
+		n.Voters(30*time.Second, 1, 1)
+		nodes = append(nodes, n)
+	}
+	file := filepath.Join(t.TempDir(), "backup.snap")
+	nodes[0].Must("set", "acme_ca=https://"+l.Host(3).Name+":14000/dir")
+	nodes[0].Must("start", "-settle", "0", "-i", "1", "-host", site, lab.App(t, "plain.js"))
+	lab.Eventually(t, time.Minute, func() error { return servesSite(l, nodes[0].Host, site) })
+	nodes[0].Must("snapshot", "save", file)
+	nodes[0].Kill()
+	orders := ca.Said("Added order")
+	nodes[1].Must("snapshot", "restore", "-yes", file)
+	if err := servesSite(l, nodes[1].Host, site); err != nil || ca.Said("Added order") != orders {
+		t.Errorf("%v; the CA has %d orders, and had %d", err, ca.Said("Added order"), orders)
 	}
 }

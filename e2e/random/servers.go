@@ -1,6 +1,7 @@
 package random
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,6 +24,7 @@ func servers() []operation {
 			then: func(s *state, on string) { s.servers[on] = down }, costs: entered, away: true, limit: returning},
 		{name: "start-server", often: 6, on: func(s *state) []string { return s.are(down) }, do: func(w *world, on string, _ *lab.Node) error { w.nodes[on].Restart(); return nil },
 			then: func(s *state, on string) { s.servers[on] = up }, limit: returning},
+		{name: "drain", often: 2, on: withoutHome, do: drained, then: same, costs: entered, away: true, limit: returning},
 		{name: "recover", often: 3, on: last, do: recovered, then: same, costs: anything, away: true, limit: healing},
 		{name: "leave", often: 1, on: spare, do: left, then: func(s *state, on string) { s.servers[on] = out }, costs: entered, away: true, limit: returning},
 		{name: "join", often: 2, on: outside, do: joined(byKey), then: func(s *state, on string) { s.servers[on] = up }, limit: returning},
@@ -36,6 +38,15 @@ func spare(s *state) []string {
 		return nil
 	}
 	return s.up()
+}
+
+// withoutHome are the spare servers but that of the pinned app, which would stop.
+func withoutHome(s *state) []string {
+	return slices.DeleteFunc(spare(s), func(name string) bool { return name == featured("db").home })
+}
+
+func drained(w *world, on string, by *lab.Node) error {
+	return errors.Join(w.verb(by, "drain", on), w.verb(by, "drain", "-undo", on))
 }
 
 // outside are the servers that may join, as long as no member is missing.

@@ -248,7 +248,7 @@ func TestRefusedVerbsAreAudited(t *testing.T) {
 		{"reload env.json", "reload env forbidden"}, {"restart secret.json", "restart secret forbidden"},
 		{"start -n new app.js", "start new forbidden"}, {"serve -n files", "start files forbidden"},
 		{"snapshot restore saved.snap -yes", "snapshot restore forbidden"},
-		{"plan secret.json", ""}, {"snapshot save other.snap", ""}, {"token list", ""},
+		{"plan secret.json", ""}, {"snapshot save other.snap", "snapshot save forbidden"}, {"token list", ""},
 	})
 	checkAudited(t, n, dir, as("victor"), []refusedVerb{
 		{"reload env", "reload env forbidden"}, {"scale env 2", "scale env forbidden"}, {"stop env", "stop env forbidden"},
