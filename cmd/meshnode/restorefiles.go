@@ -13,13 +13,14 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/backup"
+	"meshnode/node/supervisor/output"
 	"meshnode/store/spec"
 )
 
 // successors name the server that takes the place of each server of a snapshot.
 type successors struct {
 	of    map[string]string
-	order []string // those of pinned apps first: their data counts most where two servers become one
+	order []string // those of pinned apps first, which choose first
 }
 
 // matchServers keeps each name that the cluster has, and gives the other servers' parts to the remaining ones in turn.
@@ -100,43 +101,67 @@ func (s successors) text(from *snapshotFile) string {
 	return b.String()
 }
 
-// restoreShared sends each server's shared folders to its successor.
+// restoreShared sends each server's shared folders to its successor. Those of pinned apps come first: where two servers become one, the
+// first copy of a path stays.
 func restoreShared(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) error {
-	for _, node := range to.order {
-		if !slices.ContainsFunc(from.shared, func(f sharedFolder) bool { return f.Node == node }) {
-			continue
-		}
-		part, writer := io.Pipe()
-		copied := make(chan error, 1)
-		go func() {
-			err := copyShared(from, node, writer)
-			_ = writer.CloseWithError(err) // it never fails
-			copied <- err
-		}()
-		var kept []byte
-		err := client.Transfer(ctx, api.OpRestoreShared, api.Transfer{Parts: []string{to.of[node]}, Send: part,
-			Read: func(answer io.Reader) (err error) { kept, err = io.ReadAll(answer); return err }})
-		part.Close()
-		if unread := <-copied; err == nil || errors.Is(unread, backup.ErrDamaged) {
-			err = unread
-		}
-		if err != nil {
-			return err
-		}
-		for project := range strings.Lines(string(kept)) {
-			project = strings.TrimSpace(project)
-			c.say("warning: shared/%s on %s has files, which stay as they are; to get those of the snapshot: tar -xf %s %s", project,
-				to.of[node], api.Word(from.Name()), api.Word(backup.SharedName(node, project)))
+	for _, pinned := range []bool{true, false} {
+		for _, node := range to.order {
+			var projects []string
+			for _, f := range from.shared {
+				if f.Node == node && hasPinnedApp(from.state, f) == pinned {
+					projects = append(projects, f.Project)
+				}
+			}
+			if len(projects) == 0 {
+				continue
+			}
+			kept, err := sendShared(ctx, client, to.of[node], func(w io.Writer) error { return copyShared(from, node, projects, w) })
+			if err != nil {
+				return err
+			}
+			for project := range strings.Lines(kept) {
+				project = strings.TrimSpace(project)
+				c.say("warning: shared/%s on %s has files, which stay as they are; to get those of the snapshot: tar -xf %s %s", project,
+					to.of[node], api.Word(from.Name()), api.Word(backup.SharedName(node, project)))
+			}
 		}
 	}
 	return nil
 }
 
-// copyShared writes a snapshot of one server's shared folders alone.
-func copyShared(from *snapshotFile, node string, to io.Writer) error {
+func hasPinnedApp(c *spec.Cluster, f sharedFolder) bool {
+	for _, app := range c.Apps.All() {
+		if app.Placement.Pinned && app.Placed[f.Node] > 0 && output.FolderName(app.Bundle.Project) == f.Project {
+			return true
+		}
+	}
+	return false
+}
+
+// sendShared streams what write makes to a server. It returns the projects whose files stay there, one in each line.
+func sendShared(ctx context.Context, client *api.Client, node string, write func(io.Writer) error) (string, error) {
+	part, writer := io.Pipe()
+	copied := make(chan error, 1)
+	go func() {
+		err := write(writer)
+		_ = writer.CloseWithError(err) // it never fails
+		copied <- err
+	}()
+	var kept []byte
+	err := client.Transfer(ctx, api.OpRestoreShared, api.Transfer{Parts: []string{node}, Send: part,
+		Read: func(answer io.Reader) (err error) { kept, err = io.ReadAll(answer); return err }})
+	part.Close()
+	if unread := <-copied; err == nil || errors.Is(unread, backup.ErrDamaged) {
+		err = unread
+	}
+	return string(kept), err
+}
+
+// copyShared writes a snapshot of some shared folders of one server.
+func copyShared(from *snapshotFile, node string, projects []string, to io.Writer) error {
 	w := backup.NewWriter(to)
 	if _, err := backup.Read(from.reader(), func(h *tar.Header, body io.Reader) error {
-		if server, _, _, ok := backup.SplitShared(h.Name); ok && server == node {
+		if server, project, _, ok := backup.SplitShared(h.Name); ok && server == node && slices.Contains(projects, project) {
 			return w.Add(h, body)
 		}
 		return nil

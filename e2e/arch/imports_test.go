@@ -104,6 +104,7 @@ var table = map[string][]uses{
 		{sysUnix, "the address that a datagram was sent to, and sending without waiting"},
 	},
 	"cmd/meshnode": {
+		{"node/supervisor/output", "names of projects as folders have them"},
 		{"node/backup", "checks and splits snapshots"},
 		{"node/files", "serves a folder"},
 		{"node", "runs the node"},
@@ -423,6 +424,8 @@ var table = map[string][]uses{
 		{"golang.org/x/net/idna", "names of hosts in other scripts"},
 	},
 	"node/project": {
+		{"node/backup", "tells SQLite from other files"},
+		{"node/rights", "opens no pipe"},
 		{"node/api", "asks what was deployed from a folder, and uploads files"},
 		{"node/appfile", "whether a path lies in a folder"},
 		{"node/bundle", "the chunks of an upload"},

@@ -47,6 +47,9 @@ func TestDrainAndLeave(t *testing.T) {
 	project.ExpectText(t, nodes[0].Must("drain", "h2"), "db is pinned to h2", "h2 runs no workers")
 	awaitWorkers(t, nodes[0], "bot@h3 shop@h1 shop@h3")
 	p.Release("2", 0)
+	if r := nodes[0].Run("change", "db", "-env", "A=b"); r.Code != 2 || !strings.Contains(r.Err, "because h2 is drained") {
+		t.Errorf("a release of the pinned app: exit %d\n%s", r.Code, r.Err)
+	}
 	suite.Lost(t, "a drain and a deploy", load)
 	if err := nodes[1].Stop(time.Minute); err != nil {
 		t.Fatal(err)

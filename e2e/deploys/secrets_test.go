@@ -29,7 +29,7 @@ func TestSecretsOutlastAShellWithoutThem(t *testing.T) {
 		{"['GREETING']", "", 0, "", "1a"},
 		{"{ GREETING: process.env.GREETING }", "", 0, "", "1a"},
 		{"{ GREETING: process.env.GREETING }", "GREETING=", 0, "keeps its stored value", "1a"},
-		{"{ GREETING: `db://u:${process.env.PASSWORD}@host` }", "", 0, "", "1a"},
+		{"{ GREETING: `Bearer ${process.env.TOKEN}` }", "", 0, "", "1a"},
 		{"{ GREETING: '<${PART}>$${x}' }", "", 0, "", "1a"},
 		{"{ GREETING: '<${PART}>$${x}' }", "PART=b", 0, "", "1<b>${x}"},
 		{"{ GREETING: process.env.GREETING }", "GREETING=${GREETING}", 2, "is the text ${GREETING}", "1<b>${x}"},

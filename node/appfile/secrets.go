@@ -14,8 +14,6 @@ var (
 	// reference finds ${...}, and $${ as the way to write ${ itself.
 	reference    = regexp.MustCompile(`\$\$\{|\$\{[A-Za-z_][^}]*\}`)
 	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	// undefinedPart is what a template of JavaScript makes of a variable that is not set.
-	undefinedPart = regexp.MustCompile(`(^|[:/@=])undefined($|[:/@&?])`)
 
 	errNoReference = errors.New("write ${NAME} without a default, which could replace the stored secret; $${ stands for the text ${")
 )
@@ -31,7 +29,7 @@ func (d *draft) readSecrets(v value) (map[string]string, error) {
 	}
 	secrets, unset, err := v.variables()
 	for _, e := range v.keys {
-		if slices.Contains(unset, e.key) || d.file.evaluated && undefinedPart.MatchString(secrets[e.key]) {
+		if slices.Contains(unset, e.key) {
 			secrets[e.key] = spec.Masked
 		} else if secrets[e.key], err = d.expandSecret(e.key, secrets[e.key]); err != nil {
 			return nil, fmt.Errorf("%s: %w", clip(e.key), err)
@@ -60,6 +58,8 @@ func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 	}
 	if d.file.evaluated && slices.ContainsFunc(d.environ, func(pair string) bool { return strings.HasSuffix(pair, "="+secret) }) {
 		return secret, nil
+	} else if d.file.evaluated && strings.Contains(secret, "undefined") { // what JavaScript makes of a variable that is not set
+		return spec.Masked, nil
 	}
 	complete := true
 	secret = reference.ReplaceAllStringFunc(secret, func(found string) string {

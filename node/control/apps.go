@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"strconv"
@@ -74,15 +75,15 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	checked := make(map[string]bool)
 	waits := c.awaitsFiles(ctx, r, checked)
 	r.App.Stopped = r.App.Stopped || waits
-	if r.Restored != nil && len(c.older(ctx, fsm.VersionOfDeployments)) > 0 {
-		r.Restored = nil
-	}
 	app, err := c.prepare(ctx, r.App, checked)
+	if err == nil {
+		r.Restored, err = c.readableRestored(ctx, r.Restored)
+	}
 	if err == nil {
 		app, err = c.readable(ctx, app)
 	}
 	if err == nil {
-		err = c.placeable(ctx, app)
+		err = cmp.Or(c.placeable(ctx, app), c.checkNotDrained(app))
 	}
 	if err != nil {
 		return api.Change{}, err

@@ -156,3 +156,16 @@ func (c *apps) awaitsFiles(ctx context.Context, r api.StartRequest, checked map[
 	old, exists := c.cluster.State().Apps.Lookup(r.App.Name)
 	return r.Restored != nil && (!exists || old.Stopped) && api.CodeOf(c.checkFiles(ctx, r.App.Bundle, checked)) == api.CodeNotFound
 }
+
+// readableRestored drops what an older server could not read, unless a step would run again or a pinned app lose its data then.
+func (c *apps) readableRestored(ctx context.Context, r *spec.Restored) (_ *spec.Restored, err error) {
+	if r != nil {
+		_, err = c.reportsForDeployment(ctx, nil)
+	}
+	if api.CodeOf(err) != api.CodeOutdated {
+		return r, err
+	} else if r.Step != "" || len(r.Placed) > 0 {
+		return nil, api.Errorf(api.CodeOutdated, "upgrade all servers first", "an older release of meshnode cannot restore steps and pinned apps")
+	}
+	return nil, nil //nolint:nilnil // the app is restored by an ordinary change
+}

@@ -40,7 +40,7 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 		}
 		w := deployment.Wanted{Renew: slices.Contains(in.Renew, app.Name)}
 		if w.App, err = c.prepare(ctx, app, checked); err == nil {
-			err = cmp.Or(c.fits(w.App, all), checkStageHosts(w.App, state))
+			err = cmp.Or(c.fits(w.App, all), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
 		}
 		if err != nil && (project != "" || api.CodeOf(err) != api.CodeInvalid) {
 			return api.Deployment{}, err

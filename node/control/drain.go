@@ -44,3 +44,27 @@ func (c *local) drainWarnings() []api.Warning {
 	}
 	return []api.Warning{{What: what, Remedy: "after the maintenance: meshnode drain -undo " + api.Word(node)}}
 }
+
+// checkNotDrained refuses a new release that no worker could try. It would count as good, and have no way back.
+func (c *apps) checkNotDrained(app spec.App) error {
+	state, drained := c.cluster.State(), ""
+	old, exists := state.Apps.Lookup(app.Name)
+	if !exists || app.Stopped || app.SameProcess(old) {
+		return nil
+	}
+	members, stays := c.cluster.Members(), app.Placement.Pinned && len(old.Placed) > 0
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		switch m := members[name]; {
+		case !m.Status.Up() || !app.Placement.Allows(name, m.Zone, m.Tags) || stays && old.Placed[name] == 0:
+		case !state.IsDrained(name):
+			return nil
+		default:
+			drained = name
+		}
+	}
+	if drained == "" {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, "first run: meshnode drain -undo "+api.Word(drained),
+		"no server can try a new release of %s, because %s is drained", app.Name, drained)
+}

@@ -77,7 +77,8 @@ func Open(o Options) (*Delivery, error) {
 	d := &Delivery{o: o, depot: depot, log: o.Logger.Named("delivery"), rate: rate.NewLimiter(rate.Inf, leastPiece), places: make(chan struct{}, maxGiven),
 		arrived: make(chan struct{}, 1), parcels: make(map[string]*parcel), making: make(map[string]*parcel)}
 	d.left = &leftovers{d: d}
-	d.handOvers = &handOvers{d: d, usages: make(map[string]*usage), watched: make(map[string]string)}
+	d.handOvers = &handOvers{d: d, usages: make(map[string]*usage), watched: make(map[string]string),
+		running: make(map[string][]supervisor.Files)}
 	d.collector = &collector{Delivery: d, donors: make(map[string]bool)}
 	return d, nil
 }

@@ -16,9 +16,9 @@ func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, moves bool) {
 	if app.Bundle.IsZero() {
 		return false, false
 	}
-	last, shared := "", app.Bundle.SharedPaths
+	last, shared, replaced := "", app.Bundle.SharedPaths, []string(nil)
 	_ = d.handOvers.update(d.folder(app), func(u *usage) error { // BeforeStart reports a usage that cannot be read
-		last = u.Last[app.Name]
+		last, replaced = u.Last[app.Name].Folder, slices.Clone(u.Replaced)
 		if f := u.find(d.folder(app)); f != nil { // a refused release may have shared more of it
 			shared = slices.Concat(shared, f.Shared)
 		}
@@ -33,7 +33,7 @@ func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, moves bool) {
 		if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
 			return false
 		}
-		return !spec.IsEnvFile(name) && !isSQLite(home)
+		return slices.Contains(replaced, name) || !spec.IsEnvFile(name) && !isSQLite(home)
 	})
 	return stopFirst, stopFirst && last != d.folder(app)
 }

@@ -66,7 +66,7 @@ func (d *Delivery) AddShared(w *backup.Writer) error {
 			continue
 		}
 		added[dir] = true
-		err := d.handOvers.update(d.folder(app), func(u *usage) error { d.handOvers.mirror(u); return nil })
+		err := d.handOvers.update(d.folder(app), d.handOvers.collectReplaced)
 		if err == nil {
 			err = w.AddTree(dir, backup.SharedName(d.o.Cluster.Node, filepath.Base(dir)))
 		}

@@ -22,10 +22,11 @@ import (
 type handOvers struct {
 	d *Delivery
 
-	mu      sync.Mutex        // mu is held while shared paths are moved, and guards what follows.
-	usages  map[string]*usage // by usage.project
-	watcher *fsnotify.Watcher // nil until a file is shared
-	watched map[string]string // the folder of each shared file, by the file's path there
+	mu      sync.Mutex                    // mu is held while shared paths are moved, and guards what follows.
+	usages  map[string]*usage             // by usage.project
+	watcher *fsnotify.Watcher             // nil until a file is shared
+	watched map[string]string             // the folder of each shared file, by the file's path there
+	running map[string][]supervisor.Files // one for each process, by app
 	work    sync.WaitGroup
 }
 
@@ -33,26 +34,62 @@ type handOvers struct {
 func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
 	next, h := worker.Account.Files, d.handOvers
 	if next.Folder == "" {
+		d.Adopted(worker) // it may be the restart of an older version's worker
 		return nil
 	}
 	return h.update(next.Folder, func(u *usage) error {
 		err := h.collectReplaced(u)
-		if u.Last[worker.App] == next.Folder && u.find(next.Folder) != nil { // the files are where the worker looks for them
+		if u.Last[worker.App].Folder == next.Folder && u.find(next.Folder) != nil { // the files are where the worker looks for them
 			h.report(err)
-			return nil
+			err = nil
+		} else if err == nil {
+			err = h.enter(u, worker)
 		}
 		if err == nil {
-			err = h.enter(u, worker)
+			h.running[worker.App] = append(h.running[worker.App], next)
 		}
 		return err
 	})
 }
 
-// AfterExit brings home what a worker has saved by a rename.
-func (d *Delivery) AfterExit(worker supervisor.Spec) {
-	if folder := worker.Account.Files.Folder; folder != "" {
-		d.handOvers.report(d.handOvers.update(folder, d.handOvers.collectReplaced))
+// Adopted counts a worker of the node's former process.
+func (d *Delivery) Adopted(worker supervisor.Spec) {
+	d.handOvers.mu.Lock()
+	defer d.handOvers.mu.Unlock()
+	if f := d.handOvers.filesOfWorker(worker); f.Folder != "" {
+		d.handOvers.running[worker.App] = append(d.handOvers.running[worker.App], f)
 	}
+}
+
+// filesOfWorker takes them from the working directory if an older version has started the worker.
+func (h *handOvers) filesOfWorker(worker supervisor.Spec) supervisor.Files {
+	releases := filepath.Join(h.d.o.Folder, releasesFolder)
+	rest, inside := strings.CutPrefix(worker.Dir+"/", releases+"/")
+	if parts := strings.SplitN(rest, "/", 3); worker.Account.Files.Folder == "" && inside && len(parts) == 3 {
+		return supervisor.Files{Folder: filepath.Join(releases, parts[0], parts[1]), AppDir: strings.TrimSuffix(parts[2], "/")}
+	}
+	return worker.Account.Files
+}
+
+// AfterExit brings home what a worker has saved by a rename. If it was a successor that is refused, the app is where its other workers are.
+func (d *Delivery) AfterExit(worker supervisor.Spec) {
+	h, ended := d.handOvers, d.handOvers.filesOfWorker(worker)
+	if ended.Folder == "" {
+		return
+	}
+	h.report(h.update(ended.Folder, func(u *usage) error {
+		runs, isThere := h.running[worker.App], func(f supervisor.Files) bool { return f.Folder == ended.Folder }
+		if i := slices.IndexFunc(runs, isThere); i >= 0 {
+			runs = slices.Delete(runs, i, i+1)
+		}
+		if h.running[worker.App] = runs; len(runs) == 0 {
+			delete(h.running, worker.App)
+		} else if isThere(u.Last[worker.App]) && !slices.ContainsFunc(runs, isThere) {
+			u.Last[worker.App] = runs[len(runs)-1]
+			h.report(h.save(u))
+		}
+		return h.collectReplaced(u)
+	}))
 }
 
 func (h *handOvers) report(err error) {
@@ -80,6 +117,10 @@ func (h *handOvers) collectReplaced(u *usage) (err error) {
 				setAside = func(home string) error { return moveOut(home, home+".older") }
 			}
 			moved[name] = true
+			if !slices.Contains(u.Replaced, name) {
+				u.Replaced = append(u.Replaced, name)
+				h.report(h.save(u))
+			}
 			err = errors.Join(err, withPlace(f.Folder, inside, h.home(u, name), func(s *place) error { return s.moveHome(setAside) }))
 		}
 	}
@@ -101,75 +142,100 @@ func findOwn(folder, name string) (inside string, mode fs.FileMode) {
 
 // enter makes a folder the one in which an app runs. A crash at any point leaves a state from which it can begin again.
 func (h *handOvers) enter(u *usage, worker supervisor.Spec) error {
-	next := worker.Account.Files
+	next, known := worker.Account.Files, u.find(worker.Account.Files.Folder) != nil
 	owner, group, err := supervisor.Owner(worker.Account)
 	for _, name := range next.Shared {
 		if err == nil {
-			err = errors.Join(makeFolders(h.home(u, ""), filepath.Dir(name), owner, group), h.takeOver(u, worker, name))
+			err = makeFolders(h.home(u, ""), filepath.Dir(name), owner, group)
 		}
 		if err == nil {
+			err = h.followMove(u, worker, name)
+		}
+		for _, f := range h.sources(u, worker, name) {
+			if err == nil {
+				err = h.takeOver(u, f, name)
+			}
+		}
+		if err == nil && !known {
 			err = h.linkNew(u, next, name, owner, group)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	before, known := *u, u.find(next.Folder) != nil
-	if !known {
+	folders, last := u.Folders, u.Last[worker.App]
+	if u.Last[worker.App] = next; !known {
 		next.Shared = slices.Clone(next.Shared)
 		u.Folders = append(u.Folders, next)
 	}
-	last := u.Last[worker.App]
-	u.Last[worker.App] = next.Folder
-	if err := h.save(u); err != nil && len(next.Shared) > 0 { // else a full disk is no reason not to start
-		u.Folders, u.Last[worker.App] = before.Folders, last
+	if err := h.save(u); err != nil && !known && len(next.Shared) > 0 { // else a full disk is no reason not to start
+		u.Folders, u.Last[worker.App] = folders, last
 		return err
 	}
 	h.watch(u)
 	return nil
 }
 
-// takeOver moves home what the app had at a path before that was shared. A step or a new app may start first, and takes another app's.
-func (h *handOvers) takeOver(u *usage, worker supervisor.Spec, name string) error {
-	next, home := worker.Account.Files, h.home(u, name)
-	others := slices.DeleteFunc(slices.Sorted(maps.Keys(u.Last)), func(app string) bool { return app == worker.App })
-	apps := append([]string{worker.App}, others...)
+// sources are the last folders of the apps that are to share a path. A step or a new app may start before the one that has the data.
+func (h *handOvers) sources(u *usage, worker supervisor.Spec, name string) (out []*supervisor.Files) {
+	c := h.d.o.Config()
+	apps := slices.DeleteFunc(slices.Sorted(maps.Keys(u.Last)), func(app string) bool {
+		return app == worker.App || !slices.Contains(comingPaths(c, app), name)
+	})
 	if worker.Restart.Off { // its own folder may be of a much older release
-		apps = append(others, worker.App)
-	}
-	sharesIt := func(app string) bool {
-		f := u.find(u.Last[app])
-		return f != nil && slices.Contains(f.Shared, name)
+		apps = append(apps, worker.App)
+	} else {
+		apps = slices.Insert(apps, 0, worker.App)
 	}
 	for _, app := range apps {
-		f := u.find(u.Last[app])
-		if f == nil || f.Folder == next.Folder || app != worker.App && exists(home) {
-			continue
-		}
-		taken := slices.ContainsFunc(others, sharesIt)
-		if err := h.followMove(u, *f, next, name); err != nil {
-			return err
-		}
-		inside, _ := findOwn(f.Folder, name)
-		if inside == "" {
-			continue
-		}
-		if err := withPlace(f.Folder, inside, home, func(s *place) error { return h.share(s, *f, inside, !taken) }); err != nil {
-			return err
-		}
-		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return strings.HasPrefix(p+"/", name+"/") }), name)
-		if err := h.save(u); err != nil {
-			return err
+		if f := u.find(u.Last[app].Folder); f != nil && f.Folder != worker.Account.Files.Folder && exists(f.Folder) {
+			out = append(out, f)
 		}
 	}
-	return nil
+	return out
+}
+
+// comingPaths are the shared paths of an app, or those that an open deployment is about to give it.
+func comingPaths(c *spec.Cluster, app string) []string {
+	if d, open := c.Deploying(app); open && d.Items[d.IndexOf(app)].Want != nil {
+		return d.Items[d.IndexOf(app)].Want.Bundle.SharedPaths
+	}
+	return c.Apps.Named(app).Bundle.SharedPaths
+}
+
+// takeOver shares a path in a folder that has run without that. It is linked even if it is empty, as the new release may be refused.
+func (h *handOvers) takeOver(u *usage, f *supervisor.Files, name string) error {
+	inside, err := resolved(f.Folder, name)
+	if err != nil || slices.Contains(f.Shared, name) { // it is within a wider shared path, or not the release's
+		return nil //nolint:nilerr // there is nothing to take
+	}
+	var owner unix.Stat_t
+	if err = unix.Stat(f.Folder, &owner); err == nil {
+		err = makeFolders(f.Folder, filepath.Dir(inside), int(owner.Uid), int(owner.Gid))
+	}
+	if errors.Is(err, unix.ENOTDIR) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return withPlace(f.Folder, inside, h.home(u, name), func(s *place) error {
+		if s.in.Leads(s.name) != "" && !s.isLinked() { // a link of the project or the app
+			return nil
+		}
+		if err := h.share(s, *f, inside); err != nil {
+			return err
+		}
+		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return strings.HasPrefix(p, name+"/") }), name)
+		return h.save(u)
+	})
 }
 
 // followMove moves a home whose name changes with the app's folder in the project, as when its whole workspace is deployed.
-func (h *handOvers) followMove(u *usage, last, next supervisor.Files, name string) error {
-	former := formerName(last.AppDir, next.AppDir, name)
+func (h *handOvers) followMove(u *usage, worker supervisor.Spec, name string) error {
+	last, next := u.Last[worker.App], worker.Account.Files
+	f, former := u.find(last.Folder), formerName(last.AppDir, next.AppDir, name)
 	inside, _ := findOwn(h.home(u, ""), former)
-	if former == name || inside == "" || !slices.Contains(last.Shared, former) {
+	if f == nil || inside == "" || !slices.Contains(f.Shared, former) || slices.Contains(next.Shared, former) {
 		return nil
 	}
 	setAside := h.d.left.keepSuperseded(last.Folder)
@@ -186,38 +252,39 @@ func formerName(before, now, name string) string {
 
 // linkNew makes a path a link in a folder that has not run yet. Deployed files fill only a home that does not exist.
 func (h *handOvers) linkNew(u *usage, f supervisor.Files, name string, owner, group int) error {
-	if u.find(f.Folder) != nil {
-		return nil
-	}
 	inside, err := resolved(f.Folder, name)
+	if err == nil {
+		err = makeFolders(f.Folder, filepath.Dir(inside), owner, group)
+	}
 	if err != nil {
 		return err
 	}
-	if err := makeFolders(f.Folder, filepath.Dir(inside), owner, group); err != nil {
-		return err
-	}
-	err = withPlace(f.Folder, inside, h.home(u, name), func(s *place) error {
+	return withPlace(f.Folder, inside, h.home(u, name), func(s *place) (err error) {
 		switch to := s.in.Leads(s.name); {
 		case has(s.keeps, s.kept):
-			return s.link(h.d.left.rescuer(s, f, inside))
+			err = s.link(h.d.left.rescuer(s, f, inside))
 		case to != "" && !filepath.IsAbs(to): // within the project, where it leads to the same files in each release
-			return nil
 		case !spec.LooksLikeFile(name) && (s.isLinked() || !has(s.in, s.name)):
-			if err := s.keeps.Make(s.kept, 0o755, owner, group); err != nil {
-				return err
-			}
+			err = errors.Join(s.keeps.Make(s.kept, 0o755, owner, group), h.share(s, f, inside))
+		default:
+			err = h.share(s, f, inside)
 		}
-		return h.share(s, f, inside, false)
+		if err != nil {
+			return err
+		}
+		return handOver(s.stays, owner, group)
 	})
-	return errors.Join(err, handOver(h.home(u, name), owner, group))
 }
 
-// share merges a path of a folder into its home, and links it. If overrides is set, what the app has written wins.
-func (h *handOvers) share(s *place, f supervisor.Files, inside string, overrides bool) error {
-	isWritten := sync.OnceValue(func() writtenTest { return h.d.writtenIn(f) })
-	wins := func(rel string, st unix.Stat_t) bool { return overrides && isWritten()(rel, modified(st)) }
-	if err := s.merge(inside, wins, h.d.left.keepSuperseded(f.Folder)); err != nil {
+// share moves home what the home lacks of a path, and links it. Other files that the app has written there are set aside.
+func (h *handOvers) share(s *place, f supervisor.Files, inside string) error {
+	setAside, rescue := h.d.left.keepSuperseded(f.Folder), h.d.left.rescuer(s, f, inside)
+	if err := s.merge(setAside); err != nil {
 		return err
 	}
-	return s.link(h.d.left.rescuer(s, f, inside))
+	return s.link(func(name string) error {
+		late := *s // what an app that runs has written meanwhile
+		late.name = name
+		return errors.Join(late.merge(setAside), rescue(name))
+	})
 }

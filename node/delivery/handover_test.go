@@ -181,7 +181,7 @@ func TestFirstSharingUnderARunningApp(t *testing.T) {
 	next := unpacked(t, d, []string{"uploads", "data/app.db", "fresh", "none/yet", "later.db", ".tmp", ".env"},
 		"uploads/.keep", "", "fresh/first", "came with it", "data/app.db", "a developer's", "data/app.db-shm", "a developer's")
 	next.worker.Restart.Off = true
-	next.as("migrate").start()
+	next.configure().as("migrate").start()
 	if _, err := wal.WriteString(", more"); err != nil {
 		t.Fatal(err)
 	}
@@ -206,12 +206,15 @@ func TestRefusedFirstSharing(t *testing.T) {
 	d := withoutMirror(t)
 	old := unpacked(t, d, nil).start()
 	save(t, old.path("db.json"), "monday")
+	write(t, unpacked(t, d, []string{"later.json"}).start().path("later.json"), "[]")
+	save(t, old.start().path("later.json"), "it did not exist at the refusal")
 	unpacked(t, d, []string{"db.json"}).start()
 	if stopFirst, moves := d.NeedsStopFirst(old.app); !stopFirst || !moves {
 		t.Error("the former release would start beside the refused one")
 	}
 	save(t, old.start().path("db.json"), "tuesday")
 	reads(t, "tuesday", unpacked(t, d, []string{"db.json"}).as("migrate").start().path("db.json"))
+	reads(t, "it did not exist at the refusal", unpacked(t, d, []string{"later.json"}).start().path("later.json"))
 }
 
 func TestWiderAndNarrowerPaths(t *testing.T) {
@@ -238,8 +241,74 @@ func TestWrittenWhileNotShared(t *testing.T) {
 	d := withoutMirror(t)
 	write(t, unpacked(t, d, []string{"db.json"}).start().path("db.json"), "shared")
 	write(t, unpacked(t, d, nil).start().path("db.json"), "not shared")
-	reads(t, "not shared", unpacked(t, d, []string{"db.json"}).start().path("db.json"))
-	expectSetAside(t, d, "", "shared")
+	reads(t, "shared", unpacked(t, d, []string{"db.json"}).start().path("db.json"))
+	expectSetAside(t, d, "", "not shared")
+}
+
+// configure has the cluster want the app of a release.
+func (r *release) configure() *release {
+	r.d.o.Config = func() *spec.Cluster { return &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"shop": r.app})} }
+	return r
+}
+
+func TestRefusedSuccessorIsNotTheLastRelease(t *testing.T) {
+	for _, adopted := range []bool{false, true} {
+		d := withoutMirror(t)
+		serving := unpacked(t, d, nil).start()
+		if adopted { // from a version that tells only the working directory
+			d.AfterExit(serving.worker)
+			d.Adopted(supervisor.Spec{App: "shop", Dir: serving.path("")})
+		}
+		write(t, serving.path("uploads/1.jpg"), "picture")
+		d.AfterExit(unpacked(t, d, nil).start().worker)
+		reads(t, "picture", unpacked(t, d, []string{"uploads"}).start().path("uploads/1.jpg"))
+	}
+}
+
+func TestStepStartsBeforeTheAppThatHasTheData(t *testing.T) {
+	d := withoutMirror(t)
+	write(t, unpacked(t, d, []string{"data/uploads"}).start().path("data/app.db"), "rows")
+	wide := unpacked(t, d, []string{"data"}).configure()
+	reads(t, "rows", wide.as("migrate").start().path("data/app.db"))
+	write(t, wide.path("data/app.db"), "migrated")
+	reads(t, "migrated", wide.start().path("data/app.db"))
+}
+
+func TestAppsInFoldersOfTheirOwnKeepTheirFiles(t *testing.T) {
+	d, shared := withoutMirror(t), []string{"api/db.json", "admin/db.json"}
+	for round := range 2 {
+		r := unpacked(t, d, shared)
+		for _, app := range []string{"api", "admin"} {
+			one := r.as(app)
+			one.worker.Account.Files.AppDir = app
+			if one.start(); round == 0 {
+				save(t, one.path(app+"/db.json"), app)
+			}
+			reads(t, app, one.path(app+"/db.json"))
+		}
+		reads(t, "api", r.path("api/db.json"))
+	}
+}
+
+func TestDatabaseThatIsSavedByARenameStopsFirst(t *testing.T) {
+	d := withoutMirror(t)
+	r := unpacked(t, d, []string{"app.db"}).start()
+	save(t, r.path("app.db"), "SQLite format 3\x00")
+	d.AfterExit(r.worker)
+	if stopFirst, _ := d.NeedsStopFirst(r.app); !stopFirst {
+		t.Error("it would start beside its predecessor")
+	}
+}
+
+func TestFormerReleaseStartsOnAFullDisk(t *testing.T) {
+	d, shared := withoutMirror(t), []string{"uploads"}
+	stable := unpacked(t, d, shared).start()
+	unpacked(t, d, shared).start()
+	if err := os.RemoveAll(filepath.Join(d.o.Folder, usageFolder)); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(d.o.Folder, usageFolder), "nothing can be saved below a file")
+	stable.start()
 }
 
 func TestAppMovesWithinItsProject(t *testing.T) {
@@ -287,11 +356,17 @@ func TestLinksOfTheAppMoveNothing(t *testing.T) {
 	next := unpacked(t, d, []string{"cfg/keep"}, "cfg/keep", "came with it").start()
 	reads(t, "came with it", next.path("cfg/keep"))
 	if os.Getuid() == 0 {
+		write(t, filepath.Join(foreign, "deep"), "root's")
 		if err := errors.Join(os.Symlink(foreign, next.home("data")), os.Lchown(next.home("data"), 40001, 40001)); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.BeforeStart(unpacked(t, d, []string{"data/deep"}).worker); !errors.Is(err, os.ErrPermission) {
+		worker, st := unpacked(t, d, []string{"data/deep"}).worker, syscall.Stat_t{}
+		worker.Account.User = "nobody"
+		if err := d.BeforeStart(worker); !errors.Is(err, os.ErrPermission) {
 			t.Error(err)
+		}
+		if err := errors.Join(syscall.Stat(filepath.Join(foreign, "deep"), &st), os.Remove(filepath.Join(foreign, "deep"))); st.Uid != 0 {
+			t.Errorf("a file of root belongs to %d: %v", st.Uid, err)
 		}
 	}
 	if all, err := os.ReadDir(foreign); err != nil || len(all) != 1 || all[0].Type() != 0 {
@@ -381,6 +456,7 @@ func TestAllWrittenFilesAreLeft(t *testing.T) {
 	}
 	left := d.beside(r.path(""), leftFolder)
 	write(t, filepath.Join(left, written[0]), "of an earlier use of the folder")
+	d.AfterExit(r.worker)
 	d.collector.collect(&spec.Cluster{ID: "c"})
 	reads(t, "data", filepath.Join(left+"-2", written[0]), filepath.Join(left, written[1]), r.home("db.json"))
 	reads(t, "of an earlier use of the folder", filepath.Join(left, written[0]))
@@ -393,6 +469,7 @@ func TestFolderStaysUntilItsFilesAreTaken(t *testing.T) {
 	d := opened(t)
 	old := unpacked(t, d, nil).start() // the server then misses more deploys than the history has
 	write(t, old.path("uploads/1.jpg"), "picture")
+	d.AfterExit(old.worker)
 	next := unpacked(t, d, []string{"uploads"})
 	d.collector.collect(&spec.Cluster{ID: "c", Apps: spec.NewApps(map[string]spec.App{"shop": next.app})})
 	reads(t, "picture", next.start().path("uploads/1.jpg"))

@@ -18,7 +18,7 @@ func (h *handOvers) watch(u *usage) {
 	for _, f := range u.Folders {
 		for _, name := range f.Shared {
 			inside, err := resolved(f.Folder, name)
-			if _, mode := findOwn(h.home(u, ""), name); err != nil || mode.IsDir() || h.watched == nil {
+			if err != nil || h.watched == nil {
 				continue
 			}
 			if h.watcher == nil {
@@ -63,6 +63,9 @@ func (h *handOvers) mirror(u *usage) {
 			savedToo := func(other supervisor.Files) bool {
 				own, _ := findOwn(other.Folder, name)
 				return other.Folder != f.Folder && own != "" && slices.Contains(other.Shared, name)
+			}
+			if mode.IsDir() { // it cannot have a second name
+				h.report(h.collectReplaced(u))
 			}
 			if inside == "" || !mode.IsRegular() || slices.ContainsFunc(u.Folders, savedToo) {
 				continue

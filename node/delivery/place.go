@@ -108,8 +108,8 @@ func (s *place) moveOne(setAside func(home string) error) error {
 	return s.in.Symlink(s.stays, s.name)
 }
 
-// merge moves home what the home lacks, and each file for which wins is true. rel is the path within the release.
-func (s *place) merge(rel string, wins func(rel string, st unix.Stat_t) bool, setAside func(home string) error) error {
+// merge moves home what the home lacks. setAside is for journals that have lost their database.
+func (s *place) merge(setAside func(home string) error) error {
 	own, err := s.in.Stat(s.name)
 	switch kept := kind(s.keeps, s.kept); {
 	case errors.Is(err, fs.ErrNotExist), s.isLinked():
@@ -117,14 +117,14 @@ func (s *place) merge(rel string, wins func(rel string, st unix.Stat_t) bool, se
 	case err != nil:
 		return err
 	case kept == unix.S_IFDIR && own.Mode&unix.S_IFMT == unix.S_IFDIR:
-		return s.mergeFolder(rel, wins, setAside)
-	case kept == 0, kept == unix.S_IFREG && own.Mode&unix.S_IFMT == unix.S_IFREG && wins(rel, own):
+		return s.mergeFolder(setAside)
+	case kept == 0:
 		return s.moveHome(setAside)
 	}
 	return nil
 }
 
-func (s *place) mergeFolder(rel string, wins func(string, unix.Stat_t) bool, setAside func(string) error) error {
+func (s *place) mergeFolder(setAside func(string) error) error {
 	in, err := s.in.Below(s.name)
 	if err != nil {
 		return err
@@ -134,9 +134,7 @@ func (s *place) mergeFolder(rel string, wins func(string, unix.Stat_t) bool, set
 	for _, name := range names {
 		isJournal := func(end string) bool { return strings.HasSuffix(name, end) && has(in, strings.TrimSuffix(name, end)) }
 		if err == nil && !slices.ContainsFunc(journals(), isJournal) { // that goes with its database
-			err = withPlace(in.Path(), name, filepath.Join(s.stays, name), func(inner *place) error {
-				return inner.merge(rel+"/"+name, wins, setAside)
-			})
+			err = withPlace(in.Path(), name, filepath.Join(s.stays, name), func(inner *place) error { return inner.merge(setAside) })
 		}
 	}
 	return err

@@ -21,8 +21,10 @@ const usageFolder = "usage"
 type usage struct {
 	// Folders are in the order of their first use. Their Shared are the paths that were made links.
 	Folders []supervisor.Files `json:"folders"`
-	// Last is the folder of each app's latest start.
-	Last map[string]string `json:"last"`
+	// Last is where each app has run last.
+	Last map[string]supervisor.Files `json:"last"`
+	// Replaced are the shared paths whose link an app has ever replaced.
+	Replaced []string `json:"replaced,omitempty"`
 
 	project string // the name of the project's folders
 }
@@ -40,7 +42,7 @@ func (h *handOvers) usageOf(folder string) (*usage, error) {
 	if u := h.usages[project]; u != nil {
 		return u, nil
 	}
-	u := &usage{Last: make(map[string]string), project: project}
+	u := &usage{Last: make(map[string]supervisor.Files), project: project}
 	text, err := os.ReadFile(h.usageFile(u))
 	if errors.Is(err, fs.ErrNotExist) {
 		h.inferUsage(u, h.d.o.Config())
@@ -51,7 +53,8 @@ func (h *handOvers) usageOf(folder string) (*usage, error) {
 		u.Folders[i].Folder = filepath.Join(filepath.Dir(folder), filepath.Base(f.Folder))
 	}
 	for app, last := range u.Last {
-		u.Last[app] = filepath.Join(filepath.Dir(folder), filepath.Base(last))
+		last.Folder = filepath.Join(filepath.Dir(folder), filepath.Base(last.Folder))
+		u.Last[app] = last
 	}
 	h.usages[project] = u
 	h.watch(u)
@@ -72,7 +75,7 @@ func (h *handOvers) inferUsage(u *usage, c *spec.Cluster) {
 				u.Folders = append(u.Folders, f)
 			}
 			if past.Refused == "" && past.App.Release <= present.Release {
-				u.Last[name] = f.Folder
+				u.Last[name] = h.d.Files(past.App)
 			}
 		}
 	}
@@ -109,7 +112,7 @@ func (h *handOvers) update(folder string, change func(*usage) error) error {
 func (h *handOvers) beginUnpacking(app, folder string) (last supervisor.Files, err error) {
 	err = h.update(folder, func(u *usage) error {
 		u.Folders = slices.DeleteFunc(u.Folders, func(f supervisor.Files) bool { return !exists(f.Folder) })
-		if f := u.find(u.Last[app]); f != nil {
+		if f := u.find(u.Last[app].Folder); f != nil {
 			last = *f
 		}
 		return h.save(u)
@@ -119,20 +122,19 @@ func (h *handOvers) beginUnpacking(app, folder string) (last supervisor.Files, e
 
 // stillUsed adds the folders in which a worker may still run, or from which an app has yet to take a path that it shares now.
 func (h *handOvers) stillUsed(c *spec.Cluster, folders map[string]bool) {
-	ranIn := make(map[[2]string][]string) // the shared paths, by app and folder
 	h.mu.Lock()
-	for _, u := range h.usages {
-		for app, last := range u.Last {
-			if f := u.find(last); f != nil {
-				ranIn[[2]string{app, last}] = slices.Clone(f.Shared)
-			}
+	defer h.mu.Unlock()
+	for _, runs := range h.running {
+		for _, f := range runs {
+			folders[f.Folder] = true
 		}
 	}
-	h.mu.Unlock() // a slot may wait for the lock, and the supervisor for the slot
-	for key, shared := range ranIn {
-		isNew := func(path string) bool { return !slices.Contains(shared, path) }
-		if len(h.d.o.Running(key[0])) > 0 || slices.ContainsFunc(c.Apps.Named(key[0]).Bundle.SharedPaths, isNew) {
-			folders[key[1]] = true
+	for _, u := range h.usages {
+		for app, last := range u.Last {
+			f := u.find(last.Folder)
+			if f != nil && slices.ContainsFunc(comingPaths(c, app), func(path string) bool { return !slices.Contains(f.Shared, path) }) {
+				folders[f.Folder] = true
+			}
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"meshnode/node/backup"
+	"meshnode/node/rights"
 	"meshnode/store/spec"
 )
 
@@ -37,9 +39,15 @@ func (p *Project) CheckSharedFiles(apps []spec.App) error {
 
 // mayBeRenamed reports whether a shared path is a file, and neither a database of SQLite nor one with variables.
 func (p *Project) mayBeRenamed(name string) bool {
-	isFile := spec.LooksLikeFile(name)
+	isFile, isDatabase := spec.LooksLikeFile(name), slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if info, err := os.Stat(filepath.Join(p.Root, name)); err == nil {
 		isFile = !info.IsDir()
 	}
-	return isFile && !spec.IsEnvFile(name) && !slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
+	if file, err := rights.Open(filepath.Join(p.Root, name)); err == nil {
+		defer file.Close()
+		if n, _ := file.Read(make([]byte, 1)); n > 0 { // an empty file may become either
+			isDatabase = backup.IsSQLite(file)
+		}
+	}
+	return isFile && !spec.IsEnvFile(name) && !isDatabase
 }

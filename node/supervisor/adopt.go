@@ -183,6 +183,9 @@ func (s *Supervisor) adopt(k keeper.Kept, r record) {
 	if r.Spec.Mode == ModeCluster {
 		p.adoptChannel(k.FDs[keptFDs:], r)
 	}
+	if s.o.Files != nil {
+		s.o.Files.Adopted(r.Spec)
+	}
 	sl.take(p, r)
 }
 

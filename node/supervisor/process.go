@@ -90,10 +90,13 @@ func (s *slot) start(spec Spec) (*process, error) {
 		}
 	}
 	path, err := p.prepare()
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = p.launch(s, path)
 	}
-	if err := p.launch(s, path); err != nil {
+	if err != nil {
+		if files := s.sup.o.Files; files != nil {
+			files.AfterExit(spec)
+		}
 		return nil, err
 	}
 	s.sup.meter.count(metricStarts, 1)

@@ -92,7 +92,9 @@ type Files struct {
 type FileKeeper interface {
 	// BeforeStart is called directly before a process starts. An error is a failed start.
 	BeforeStart(Spec) error
-	// AfterExit is called when a process has ended, before the slot shows it.
+	// Adopted is called in place of BeforeStart for a process of the node's former run.
+	Adopted(Spec)
+	// AfterExit is called when a process has ended, before the slot shows it, or could not be started after BeforeStart.
 	AfterExit(Spec)
 }
 
