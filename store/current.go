@@ -171,3 +171,6 @@ func (s *Store) decidesAlone() bool {
 	}
 	return true
 }
+
+// LogRefuses reports whether this server cannot write what the leader sends, as on a full disk. It does not catch up then.
+func (s *Store) LogRefuses() bool { return s.log.Refuses() }

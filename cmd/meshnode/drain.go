@@ -129,8 +129,11 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 	}
 	for _, project := range slices.Sorted(maps.Keys(paths)) {
 		if all := slices.Compact(slices.Sorted(slices.Values(paths[project]))); len(all) > 0 {
-			losses = append(losses, fmt.Sprintf("only %s has what %s has written there to %s; meshnode snapshot save -shared keeps a copy",
-				node, project, strings.Join(all, ", ")))
+			loss := fmt.Sprintf("only %s has what %s has written there to %s", node, project, strings.Join(all, ", "))
+			if m.Status == "alive" {
+				loss += "; meshnode snapshot save -shared keeps a copy"
+			}
+			losses = append(losses, loss)
 		}
 	}
 	return losses

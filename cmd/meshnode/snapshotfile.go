@@ -81,6 +81,10 @@ func openSnapshot(path string) (*snapshotFile, error) {
 	s, begin := &snapshotFile{File: file, info: info}, make([]byte, len(backup.Magic))
 	if n, _ := file.ReadAt(begin, 0); string(begin[:n]) == backup.Magic { // the next read reports an error
 		s.snapshotContent, err = scanSnapshot(s.reader())
+	} else if strings.HasPrefix(string(begin), "\x1f\x8b") || strings.HasPrefix(string(begin), "\x28\xb5\x2f\xfd") {
+		err = errors.New("it is compressed; unpack it first, with gunzip or unzstd")
+	} else if n == 0 {
+		err = errors.New("it is empty")
 	} else if info.Size() > maxSnapshot {
 		err = errors.New("it is no snapshot of meshnode")
 	} else {

@@ -25,7 +25,8 @@ func (w *waiter) showFiles(p api.Progress) {
 		if lost := strings.Join(n.Files.Lost, ", "); lost != "" && w.shown["lost"] == "" {
 			w.shown["lost"] = lost
 			w.console.say("warning: %s has written into its folder on %s, and the new release has none of it: "+
-				"%s. What is to stay belongs into shared_paths; rollback brings it back", p.App, n.Node, lost)
+				"%s. To keep it, roll back and then list it in shared_paths; otherwise it moves to left/ in the data folder",
+				p.App, n.Node, lost)
 		}
 	}
 }

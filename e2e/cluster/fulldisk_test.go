@@ -56,3 +56,29 @@ func TestFullDiskStopsNoSite(t *testing.T) {
 	n.Restart()
 	serves("a restart of the server")
 }
+
+// One of three servers has a full disk. A deploy that needs it is refused, other changes reach it, and its single worker goes on.
+func TestServerWithAFullDiskFollowsTheCluster(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	if !l.Spaces() {
+		t.Skip("needs root")
+	}
+	l.MountDisk("ext4", l.Host(2).Prepare().Dir, 400)
+	nodes := l.Cluster()
+	p := project.New(t, l, nodes[0], "name: shop, script: server.js")
+	p.Release("1", 0, "-settle", "0")
+	nodes[0].Must("start", "-settle", "0", "-n", "bot", "-total", "1", "-on-node", "h2", lab.App(t, "release.js"), "--", "3100")
+	fixture.RunShell(t, nodes[1].Dir, "fallocate -l 300M large; cat /dev/zero > rest; sync; cat /dev/zero >> rest; sync")
+	project.ExpectText(t, p.Release("2", 2), "h2")
+	for i := range 100 {
+		nodes[0].Must("set", fmt.Sprint("idle_timeout=", i+1, "h"))
+	}
+	if err := nodes[1].Stop(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	nodes[1].Restart()
+	lab.Eventually(t, 30*time.Second, func() error { return suite.CheckAgreed(nodes[0]) })
+	awaitWorkers(t, nodes[0], "bot@h2 shop@h1 shop@h2 shop@h3")
+}

@@ -57,7 +57,7 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 	whole, runs := asAdmin(old[0], "snapshot", "save", "-shared", "-"), strings.Join(p.Noted("runs"), " ")
 	old[1].Kill()
 	suite.AwaitOutput(t, old[0], "failed", "members")
-	if r := old[0].Run("snapshot", "save", "-shared", file); r.Code != 1 || !strings.Contains(r.Err, "lacks the shared paths of h2") {
+	if r := old[0].Run("snapshot", "save", "-shared", file); r.Code != 1 || !strings.Contains(r.Err, "lacks the data of shop") {
 		t.Errorf("without h2: exit %d\n%s", r.Code, r.Err)
 	}
 	old[0].Kill()

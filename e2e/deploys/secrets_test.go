@@ -24,13 +24,13 @@ func TestSecretsOutlastAShellWithoutThem(t *testing.T) {
 		code           int
 		says, answer   string
 	}{
-		{"['GREETING']", "", 2, "set GREETING in your shell", ""},
+		{"['GREETING']", "", 2, "has no secret variable GREETING", ""},
 		{"['GREETING']", "GREETING=a", 0, ".env goes to every server, although git ignores it", "1a"},
 		{"['GREETING']", "", 0, "", "1a"},
 		{"{ GREETING: process.env.GREETING }", "", 0, "", "1a"},
 		{"{ GREETING: process.env.GREETING }", "GREETING=", 0, "keeps its stored value", "1a"},
 		{"{ GREETING: `Bearer ${process.env.TOKEN}` }", "", 0, "", "1a"},
-		{"{ GREETING: '<${PART}>$${x}' }", "", 0, "", "1a"},
+		{"{ GREETING: '<${PART}>$${x}' }", "", 0, "PART is not set", "1a"},
 		{"{ GREETING: '<${PART}>$${x}' }", "PART=b", 0, "", "1<b>${x}"},
 		{"{ GREETING: process.env.GREETING }", "GREETING=${GREETING}", 2, "is the text ${GREETING}", "1<b>${x}"},
 		{"{ GREETING: '${PART:-weak}' }", "", 1, "without a default", "1<b>${x}"},

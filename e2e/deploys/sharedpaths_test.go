@@ -25,6 +25,8 @@ func TestTwoAppsCannotShareAFile(t *testing.T) {
 	if starts := p.Noted("starts"); len(starts) > 0 {
 		t.Errorf("%v have started", starts)
 	}
+	p.Apps(apps("['uploads/*']")...)
+	project.ExpectText(t, p.Release("1", 1), "uploads/* is a pattern")
 	p.Apps(apps("[data, .env, app.sqlite]")...)
 	p.Release("1", 0, "-settle", "0")
 }

@@ -70,7 +70,12 @@ func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 		if !variableName.MatchString(name) {
 			err = errNoReference
 		}
-		complete = complete && d.shellValue(name) != ""
+		if d.shellValue(name) == "" {
+			complete = false
+			if err == nil && name != key {
+				d.warnOnce(fmt.Sprintf("%s is not set, so the secret %s gets no new value", name, clip(key)))
+			}
+		}
 		return d.shellValue(name)
 	})
 	if !complete {

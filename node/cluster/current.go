@@ -20,6 +20,10 @@ func (v *View) AwaitCurrent(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-limit.C:
+			if v.State().ID != "" && v.Store.LogRefuses() {
+				v.Logger.Warn("the disk takes no changes; going on with the configuration of before", "index", v.State().Index)
+				return
+			}
 			if v.State().ID != "" && !v.Store.Status().Quorum {
 				v.Logger.Warn("no leader is known; going on with the configuration of before", "index", v.State().Index)
 				return

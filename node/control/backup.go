@@ -31,6 +31,7 @@ func (c *rescue) backup(ctx context.Context, r api.Request, _ io.Reader, out io.
 	w.Summary.Node, w.Summary.Current = c.cluster.Node, current
 	if err = w.AddBytes(backup.Configuration, raw); err == nil && r.Has("shared") {
 		err = c.addAllShared(ctx, w)
+		w.Summary.Missing = append(w.Summary.Missing, c.pinnedToAbsent(state)...)
 	}
 	if err == nil {
 		err = c.addReleases(ctx, w, state)
@@ -65,6 +66,18 @@ func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
 		}
 	}
 	return nil
+}
+
+// pinnedToAbsent names the apps whose shared files are on a server that is down, or no member any more.
+func (c *rescue) pinnedToAbsent(state *spec.Cluster) (missing []string) {
+	for name, app := range state.Apps.All() {
+		for node := range app.Placed {
+			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && len(app.Bundle.SharedPaths) > 0 && (!known || !m.Status.Up()) {
+				missing = append(missing, fmt.Sprintf("the data of %s, which is pinned to %s", name, node))
+			}
+		}
+	}
+	return missing
 }
 
 func (c *rescue) localBackup(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {

@@ -79,6 +79,8 @@ func (c *records) createOperator(ctx context.Context, _ api.Request, r api.Opera
 	if _, err := c.cluster.Propose(ctx, fsm.Command{Operator: &fsm.Operator{Name: r.Name, Operator: &o}}); err != nil {
 		return api.Operator{}, err
 	}
+	// The others learn of a commit with the next entry, and the certificate may be used at one of them at once.
+	_, _ = c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: c.cluster.State().ID}})
 	made := operatorOf(r.Name, o)
 	made.Bundle = string(bundle)
 	return made, nil

@@ -88,7 +88,11 @@ func (d *Delivery) AfterExit(worker supervisor.Spec) {
 			u.Last[worker.App] = runs[len(runs)-1]
 			h.report(h.save(u))
 		}
-		return h.collectReplaced(u)
+		err := h.collectReplaced(u)
+		if f := u.find(ended.Folder); f != nil && err == nil && !h.runsIn(u) {
+			err = h.relink(u, *f, true)
+		}
+		return err
 	}))
 }
 
@@ -127,6 +131,33 @@ func (h *handOvers) collectReplaced(u *usage) (err error) {
 	return err
 }
 
+// runsIn reports whether any worker runs in a folder of the project.
+func (h *handOvers) runsIn(u *usage) bool {
+	for _, runs := range h.running {
+		if slices.ContainsFunc(runs, func(f supervisor.Files) bool { return u.find(f.Folder) != nil }) {
+			return true
+		}
+	}
+	return false
+}
+
+// relink makes the links of a folder again that are missing. If its workers have just deleted one, the file leaves its home too.
+func (h *handOvers) relink(u *usage, f supervisor.Files, deleted bool) (err error) {
+	for _, name := range f.Shared {
+		inside, outside := resolved(f.Folder, name)
+		if path := filepath.Join(f.Folder, inside); outside != nil || exists(path) || !exists(filepath.Dir(path)) {
+			continue
+		}
+		err = errors.Join(err, withPlace(f.Folder, inside, h.home(u, name), func(s *place) (err error) {
+			if deleted && kind(s.keeps, s.kept) == unix.S_IFREG {
+				err = s.keeps.Rename(s.kept, s.kept+".older")
+			}
+			return errors.Join(err, s.in.Symlink(s.stays, s.name))
+		}))
+	}
+	return err
+}
+
 // findOwn returns where a folder has a file or a folder of its own at a path, and not a link; "" = it has none.
 func findOwn(folder, name string) (inside string, mode fs.FileMode) {
 	inside, err := resolved(folder, name)
@@ -159,6 +190,9 @@ func (h *handOvers) enter(u *usage, worker supervisor.Spec) error {
 		if err == nil && !known {
 			err = h.linkNew(u, next, name, owner, group)
 		}
+	}
+	if err == nil && known {
+		err = h.relink(u, *u.find(next.Folder), false)
 	}
 	if err != nil {
 		return err

@@ -123,6 +123,25 @@ func TestNextReleaseReadsTheLastSave(t *testing.T) {
 	}
 }
 
+func TestDeletedFileStaysDeleted(t *testing.T) {
+	d, shared := withoutMirror(t), []string{"db.json"}
+	first := unpacked(t, d, shared).start()
+	write(t, first.path("db.json"), "1")
+	if err := os.Remove(first.path("db.json")); err != nil {
+		t.Fatal(err)
+	}
+	d.AfterExit(first.worker)
+	if _, err := os.Stat(unpacked(t, d, shared).start().path("db.json")); !errors.Is(err, os.ErrNotExist) {
+		t.Error("it is back: ", err)
+	}
+	reads(t, "1", first.home("db.json.older"))
+	write(t, first.home("db.json"), "2")
+	if err := os.Remove(first.path("db.json")); err != nil { // not by the app, which runs elsewhere
+		t.Fatal(err)
+	}
+	reads(t, "2", first.start().path("db.json"))
+}
+
 func TestHomeFollowsEachSave(t *testing.T) {
 	r := unpacked(t, opened(t), []string{"db.json"}).start()
 	home, err := fsnotify.NewWatcher()

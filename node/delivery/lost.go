@@ -120,7 +120,7 @@ func (d *Delivery) lost(old supervisor.Files, shared []string) (out []string) {
 		}
 	}
 	for i, place := range out {
-		if strings.HasSuffix(place, "/") {
+		if strings.HasSuffix(place, "/") && count[place] > 1 {
 			out[i] = fmt.Sprintf("%s (%d files)", place, count[place])
 		}
 	}

@@ -31,7 +31,7 @@ func (k *Keyring) SealSecrets(app, old spec.App) (spec.App, error) {
 		case value == spec.Masked && ok:
 			app.Process.SecretEnv[name] = there
 		case value == spec.Masked:
-			return app, api.Errorf(api.CodeInvalid, "set "+name+" in your shell, or remove it from secret_env",
+			return app, api.Errorf(api.CodeInvalid, "set its variable in your shell, or remove it from secret_env",
 				"%s has no secret variable %s whose value could be kept", app.Name, name)
 		case spec.IsPlaceholder(value):
 			return app,

@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"meshnode/node/backup"
 	"meshnode/node/rights"
@@ -18,6 +19,9 @@ func (p *Project) CheckSharedFiles(apps []spec.App) error {
 	first := make(map[string]string)
 	for _, app := range apps {
 		for _, name := range app.Bundle.SharedPaths {
+			if err := p.checkSharedPath(app, name); err != nil {
+				return err
+			}
 			other := first[name]
 			if app.LooksLikeStep() || !p.mayBeRenamed(name) {
 				continue
@@ -33,6 +37,20 @@ func (p *Project) CheckSharedFiles(apps []spec.App) error {
 			}
 			p.Say("warning: %v", problem)
 		}
+	}
+	return nil
+}
+
+// checkSharedPath refuses a path that would protect nothing, and warns of one that keeps the app's code from changing.
+func (p *Project) checkSharedPath(app spec.App, name string) error {
+	if err := spec.ValidateShared(name); err != nil {
+		return fmt.Errorf("shared_paths: %w", err)
+	}
+	if _, err := os.Lstat(filepath.Join(p.Root, name)); err != nil && strings.Contains(name, "*") {
+		return fmt.Errorf("shared_paths: %s is a pattern; name the file or its folder", name)
+	}
+	if script := scriptOf(app.Command); strings.HasPrefix(script+"/", path.Join(spec.InRelease, name)+"/") {
+		p.Say("warning: the shared path %s holds the script of %s, so later deploys do not change its code", name, app.Name)
 	}
 	return nil
 }

@@ -222,6 +222,9 @@ func (w *walker) isKnownKey(key string) bool {
 	return w.known[key]
 }
 
+// urlWithReference is an address whose password comes from the shell.
+var urlWithReference = regexp.MustCompile(`^[\w+]+://[^:/@]*:\$\{\w+\}@[^?]*$`)
+
 // passwordFlag finds the password among the arguments of pm2 serve.
 var passwordFlag = regexp.MustCompile(`-basic-auth-password[= ]+["']?([^\s"']+)`)
 
@@ -301,6 +304,7 @@ func (w *walker) eachLiteral(tree any, visit func(literal)) {
 
 func (w *walker) add(secret literal) {
 	if secret.text != "" && secret.text != spec.Masked && !spec.IsPlaceholder(secret.text) &&
+		!urlWithReference.MatchString(secret.text) &&
 		!strings.HasPrefix(secret.text, spec.SealedPrefix) {
 		w.secrets = append(w.secrets, secret)
 	}
