@@ -72,7 +72,8 @@ func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
 func (c *rescue) pinnedToAbsent(state *spec.Cluster) (missing []string) {
 	for name, app := range state.Apps.All() {
 		for node := range app.Placed {
-			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && len(app.Bundle.SharedPaths) > 0 && (!known || !m.Status.Up()) {
+			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && len(app.Bundle.SharedPaths) > 0 &&
+				(!known || !m.Status.Up()) {
 				missing = append(missing, fmt.Sprintf("the data of %s, which is pinned to %s", name, node))
 			}
 		}
@@ -178,7 +179,8 @@ func (c *apps) readableRestored(ctx context.Context, r *spec.Restored) (_ *spec.
 	if api.CodeOf(err) != api.CodeOutdated {
 		return r, err
 	} else if r.Step != "" || len(r.Placed) > 0 {
-		return nil, api.Errorf(api.CodeOutdated, "upgrade all servers first", "an older release of meshnode cannot restore steps and pinned apps")
+		return nil,
+			api.Errorf(api.CodeOutdated, "upgrade all servers first", "an older release of meshnode cannot restore steps and pinned apps")
 	}
 	return nil, nil //nolint:nilnil // the app is restored by an ordinary change
 }

@@ -81,7 +81,8 @@ func (w *Workers) Given(app spec.App) int {
 	switch p := app.Placement; {
 	case w.o.Settings.NoWorkers:
 		return 0
-	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) && w.cluster.State().IsDrained(w.cluster.Node): // the leader moves the other apps
+	// The leader moves the other apps.
+	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) && w.cluster.State().IsDrained(w.cluster.Node):
 		return 0
 	case p.Total > 1 && len(app.Placed) == 0: // a moment ago it ran on every server: nobody stops before it is known who goes on
 		return min(len(w.plane.Supervisor.StatusOf(app.Name)), p.Total)

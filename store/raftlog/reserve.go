@@ -19,7 +19,8 @@ func (d *database) reserve() {
 		return
 	}
 	if file, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil {
-		defer file.Close()                                                                    // bolt's lock is an flock, which that does not end
+		// Bolt's lock is an flock, which that does not end.
+		defer file.Close()
 		_ = unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, st.Size+reserveBytes) // the next write tries again
 	}
 }
