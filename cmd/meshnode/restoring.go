@@ -71,7 +71,7 @@ func restoring(have, from *spec.Cluster) restoration {
 	}
 	maps.Copy(keys, from.Settings)
 	for key := range keys {
-		if have.Settings[key] != from.Settings[key] && !strings.HasPrefix(key, spec.DrainPrefix) {
+		if have.Settings[key] != from.Settings[key] && !strings.HasPrefix(key, spec.DrainPrefix) { // configuration.bin has them
 			r.settings[key] = from.Settings[key]
 		}
 	}

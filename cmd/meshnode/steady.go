@@ -21,17 +21,28 @@ func (f *changeFlags) steady(ctx context.Context, client *api.Client, o outcome)
 		return o, nil //nolint:nilerr // the change is made, and its workers were ready
 	}
 	before, err := client.Describe(ctx, o.App)
-	select {
-	case <-time.After(min(rest, f.wait)):
-	case <-ctx.Done():
+	if err != nil {
+		return o, nil //nolint:nilerr // as above
 	}
-	after, lost := client.Describe(ctx, o.App)
 	known, _ := failures(before, o.Release)
-	if count, why := failures(after, o.Release); err == nil && lost == nil && count > known {
-		o.Outcome = outcomeFailed
-		return o, fmt.Errorf("%s: its workers fail after they were ready (%s); look with: meshnode logs %s", o.App, why, api.Word(o.App))
+	newFailure := func() error {
+		now, _ := client.Describe(ctx, o.App) // without an answer nothing is known to have failed
+		if count, why := failures(now, o.Release); count > known {
+			return fmt.Errorf("%s: its workers fail after they were ready (%s); look with: meshnode logs %s", o.App, why, api.Word(o.App))
+		}
+		return nil
 	}
-	return o, nil
+	settling, cancel := context.WithTimeout(ctx, min(rest, f.wait))
+	defer cancel()
+	for _, lost := range api.Watch(settling, client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App) {
+		if lost != nil || newFailure() != nil {
+			break
+		}
+	}
+	if err = newFailure(); err != nil {
+		o.Outcome = outcomeFailed
+	}
+	return o, err
 }
 
 // youngest is for how long all workers have been up that are to stay.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -112,6 +113,8 @@ func (h *handOvers) update(folder string, change func(*usage) error) error {
 func (h *handOvers) beginUnpacking(app, folder string) (last supervisor.Files, err error) {
 	err = h.update(folder, func(u *usage) error {
 		u.Folders = slices.DeleteFunc(u.Folders, func(f supervisor.Files) bool { return !exists(f.Folder) })
+		maps.DeleteFunc(u.Last, func(_ string, f supervisor.Files) bool { return u.find(f.Folder) == nil })
+		maps.DeleteFunc(h.watched, func(_, folder string) bool { return !exists(folder) })
 		if f := u.find(u.Last[app].Folder); f != nil {
 			last = *f
 		}

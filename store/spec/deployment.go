@@ -1,6 +1,10 @@
 package spec
 
-import "slices"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
 // Limits of deployments.
 const (
@@ -192,6 +196,7 @@ func (c *Cluster) settled(strip func(App) App) *Cluster {
 			}
 		}
 	}
-	out.Apps = NewApps(apps)
+	out.Apps, out.Settings = NewApps(apps), maps.Clone(c.Settings)
+	maps.DeleteFunc(out.Settings, func(key, _ string) bool { return strings.HasPrefix(key, DrainPrefix) }) // servers are not restored
 	return &out
 }
