@@ -136,13 +136,28 @@ func (p *parcel) make(ctx context.Context) error {
 	return p.d.depot.Unpack(ctx, name, bundle.Target{Dir: p.dir, Owner: owner, Group: group, Processors: max(p.d.o.Cores/2, 1),
 		Ledger: p.d.beside(p.dir, ledgersFolder), Donors: donors,
 		Finish: func(dir string) error {
-			err := errors.Join(settleEnvironments(dir, p.dir), openShared(p.d.shared(p.app), owner, group))
-			for _, name := range p.app.Bundle.SharedPaths { // refused before any worker is replaced
-				_, outside := resolved(dir, name)
-				err = errors.Join(err, outside)
-			}
-			return err
+			return errors.Join(settleEnvironments(dir, p.dir), openShared(p.d.shared(p.app), owner, group),
+				p.linkExisting(dir, owner, group))
 		}})
+}
+
+// linkExisting links the shared paths that have a home already. Removing their deployed files may take long, and clients of a stop-first
+// app would wait for that. It changes no home. A path that leads out of the project is refused here, before any worker is replaced.
+func (p *parcel) linkExisting(dir string, owner, group int) error {
+	h := p.d.handOvers
+	return h.update(p.dir, func(u *usage) error {
+		for _, name := range p.app.Bundle.SharedPaths {
+			inside, err := resolved(dir, name)
+			if home := h.home(u, name); err == nil && exists(home) {
+				err = errors.Join(makeFolders(dir, filepath.Dir(inside), owner, group),
+					withPlace(dir, inside, home, func(s *place) error { return s.link(func(string) error { return nil }) }))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // passable is the mode of folders that workers of other users go through, and nobody looks into.
