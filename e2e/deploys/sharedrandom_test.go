@@ -211,6 +211,14 @@ func (s *stores) restartServer() {
 	s.N.Voters(time.Minute, 1, 1)
 }
 
+// rollBack may find nothing to go back to. It stops an app that the last deploy has added, as after a delete.
+func (s *stores) rollBack() {
+	s.N.Run("rollback", "-force", "notes")
+	if status, err := s.N.Status(); err == nil && status.Apps[0].Stopped {
+		s.N.Must("start", "-settle", "0", status.Apps[0].App)
+	}
+}
+
 type operation struct {
 	name   string
 	weight int
@@ -218,14 +226,13 @@ type operation struct {
 }
 
 func (s *stores) operations() (all []operation) {
-	rollback := func() { s.N.Run("rollback", "-force", "notes") } // there may be nothing to go back to
 	for _, o := range []operation{
 		{"deploy", 4, s.deploy},
 		{"refused deploy", 2, s.deployBroken},
 		{"other shared paths", 4, func() { s.changePaths(); s.deploy() }},
 		{"refused shared paths", 3, func() { s.changePaths(); s.deployBroken() }},
-		{"rollback", 3, rollback},
-		{"cancelled deploy", 1, func() { s.changePaths(); s.interruptDeploy(rollback) }},
+		{"rollback", 3, s.rollBack},
+		{"cancelled deploy", 1, func() { s.changePaths(); s.interruptDeploy(s.rollBack) }},
 		{"reload", 2, func() { s.N.Must("reload", "-settle", "0", s.anyApp().name) }},
 		{"delete", 1, func() { s.N.Must("delete", "notes"); s.deploy() }},
 		{"restore of an old file", 2, s.restoreOldFile},
