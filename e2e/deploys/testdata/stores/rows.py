@@ -1,4 +1,5 @@
 """Keeps rows in SQLite in WAL mode, with one connection that is never closed: the newest rows are in the log alone."""
+import fcntl
 import http.server
 import os
 import sqlite3
@@ -9,8 +10,10 @@ with open("VERSION", encoding="utf-8") as version:
         raise SystemExit("no settings")
 os.makedirs("rows", exist_ok=True)
 db = sqlite3.connect("rows/app.db", timeout=30, isolation_level=None)
-db.execute("pragma journal_mode = wal")
-db.execute("create table if not exists rows (text text)")
+with open("VERSION", encoding="utf-8") as turn:
+    fcntl.flock(turn, fcntl.LOCK_EX)  # the switch to WAL does not wait for a worker that starts at the same time
+    db.execute("pragma journal_mode = wal")
+    db.execute("create table if not exists rows (text text)")
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
