@@ -168,7 +168,7 @@ func (s *Server) finish(rec *draft, value any, err error) {
 // their number.
 const (
 	refusalPause = time.Second
-	refusalKinds = 20   // kinds of one caller within the pause (count); what goes beyond is one kind
+	refusalKinds = 40   // kinds of one caller within the pause (count); what goes beyond is one kind
 	refusalsMost = 8192 // kinds of all callers (count)
 )
 
