@@ -8,8 +8,7 @@
 // Errors: what keeps files from arriving is in their api.Delivery, and tried again; nothing else needs them to go on.
 //
 // Read delivery.go (what is wanted here), parcel.go (one folder from nothing to ready), fetch.go (from other servers), handover.go (shared
-// paths
-// from release to release), with usage.go (where workers ran), place.go (one path), exclusive.go and mirror.go (single files); then
+// paths from release to release), with usage.go (where workers ran), place.go (one path), exclusive.go and mirror.go (single files); then
 // lost.go (files that an app has written), retire.go (folders of former releases), collect.go (what is not needed any more), leftover.go
 // (what an app has left in that), virtualenv.go (what has to fit its place), and answers.go (what others ask for).
 package delivery

@@ -22,7 +22,7 @@ type place struct {
 	stays string // the whole path of the home
 }
 
-// withPlace opens a path of dir and its home below root for one operation. Both parent folders must exist. It refuses where a link of
+// withPlace opens a path of dir and its home for one operation. Both parent folders must exist. It refuses where a link of
 // the app's user leads to them: that may be a folder which is not the user's.
 func withPlace(dir, inside, home string, do func(*place) error) error {
 	in, err := rights.OpenFolder(filepath.Dir(filepath.Join(dir, inside)), 0)

@@ -76,7 +76,7 @@ func (h *handOvers) inferUsage(u *usage, c *spec.Cluster) {
 				u.Folders = append(u.Folders, f)
 			}
 			if past.Refused == "" && past.App.Release <= present.Release {
-				u.Last[name] = h.d.Files(past.App)
+				u.Last[name] = h.d.Files(past.App) // not f: a hand-over changes its Shared in place
 			}
 		}
 	}
