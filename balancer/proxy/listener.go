@@ -227,7 +227,7 @@ func (l *listener) place(c *conn) {
 		c.came, c.until = l.dry, l.dry.Add(patience)
 	}
 	switch {
-	case l.s.place(c):
+	case c.placeUntilHalt(l.halt):
 		l.dry = time.Time{}
 	case l.dry.IsZero():
 		l.dry = c.came

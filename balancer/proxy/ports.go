@@ -72,8 +72,17 @@ func (s *Server) Release(app, key string) {
 		return
 	}
 	l.leave()
-	select {
-	case <-l.done:
-	case <-time.After(releaseLimit): // it is about to refuse a client
+	awaitClosed(l)
+}
+
+// awaitClosed waits until stopped listeners have closed their sockets. One whose client waits for a free relay takes longer than that.
+func awaitClosed(stopped ...*listener) {
+	limit := time.After(releaseLimit)
+	for _, l := range stopped {
+		select {
+		case <-l.done:
+		case <-limit:
+			return
+		}
 	}
 }

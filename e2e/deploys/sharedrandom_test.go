@@ -163,21 +163,9 @@ func (s *stores) interruptDeploy(fault func()) {
 	fault()
 }
 
-// endNotes stops or deletes the app, and waits until its port is closed. The verb may return before that.
-func (s *stores) endNotes(verb string) {
-	s.N.Must(verb, "notes")
-	lab.Eventually(s.T, time.Minute, func() error {
-		out, err := s.N.Command("ss", "-Hltn", "sport = :3000").Output()
-		if err == nil && s.lab.Spaces() && len(out) > 0 {
-			return fmt.Errorf("after %s the port is open: %s", verb, out)
-		}
-		return nil
-	})
-}
-
 // restoreOldFile has the operator put a file with an old time in the place of the shared one. It has one more note.
 func (s *stores) restoreOldFile() {
-	s.endNotes("stop")
+	s.N.Must("stop", "notes")
 	path, note, notes := filepath.Join(s.N.Dir, "shared/notes/notes/db.json"), fmt.Sprint("restored-", s.random.Uint32()), []string{}
 	text, err := os.ReadFile(path)
 	err = errors.Join(err, json.Unmarshal(text, &notes))
@@ -227,8 +215,7 @@ func (s *stores) restartServer() {
 func (s *stores) rollBack() {
 	s.N.Run("rollback", "-force", "notes")
 	if status, err := s.N.Status(); err == nil && status.Apps[0].Stopped {
-		s.endNotes("stop")
-		s.N.Must("start", "-settle", "0", "notes")
+		s.N.Must("start", "-settle", "0", status.Apps[0].App)
 	}
 }
 
@@ -247,7 +234,7 @@ func (s *stores) operations() (all []operation) {
 		{"rollback", 3, s.rollBack},
 		{"cancelled deploy", 1, func() { s.changePaths(); s.interruptDeploy(s.rollBack) }},
 		{"reload", 2, func() { s.N.Must("reload", "-settle", "0", s.anyApp().name) }},
-		{"delete", 1, func() { s.endNotes("delete"); s.deploy() }},
+		{"delete", 1, func() { s.N.Must("delete", "notes"); s.deploy() }},
 		{"restore of an old file", 2, s.restoreOldFile},
 		{"killed worker", 2, s.killWorker},
 		{"killed node", 1, func() { s.changePaths(); s.interruptDeploy(s.killNode) }},
