@@ -230,7 +230,7 @@ var table = map[string][]uses{
 		{hclog, handedLogger},
 		{armon, handedMetrics},
 		{sysUnix, "sockets that workers share, and those that were kept for nobody"},
-		{"github.com/fsnotify/fsnotify", "apps remove the files of sockets that others listen on"},
+		{"node/filewatch", "apps remove the files of sockets that others listen on"},
 		{"node/supervisor/procfs", "whether a worker is stopped, and what a former run left behind"},
 	},
 	"node/files": {
@@ -276,7 +276,8 @@ var table = map[string][]uses{
 		{"node/bundle", "what the files travel as"},
 		{"node/cluster", "the configuration, and the ways to members"},
 		{"store/wholefile", "the usage of folders survives a power cut"},
-		{"github.com/fsnotify/fsnotify", "shared files that an app has saved"},
+		{"node/filewatch", "shared files that an app has saved"},
+		{"github.com/fsnotify/fsnotify", "the kinds of changes"},
 		{"node/supervisor", "as whom workers run"},
 		{"node/supervisor/output", "names of apps as folders have them"},
 		{"node/supervisor/tool", "asks Node.js for its version"},
@@ -409,6 +410,9 @@ var table = map[string][]uses{
 	},
 	"node/plaintext": nil, // text
 	"node/screen":    nil, // text
+	"node/filewatch": {
+		{"github.com/fsnotify/fsnotify", "which files have changed"},
+	},
 	"node/rights": {
 		{sysUnix, "the identity of a thread, and files below an open directory"},
 	},
@@ -455,7 +459,8 @@ var table = map[string][]uses{
 		{hclog, handedLogger},
 		{armon, handedMetrics},
 		{"node/supervisor/output", "keeps what workers print"},
-		{"github.com/fsnotify/fsnotify", "files whose change replaces workers"},
+		{"node/filewatch", "files whose change replaces workers"},
+		{"github.com/fsnotify/fsnotify", "the kinds of changes"},
 		{"node/supervisor/cgroup", "keeps workers in groups of their own"},
 		{"node/supervisor/clock", "when workers are to be replaced"},
 		{"node/supervisor/globs", "which files replace them"},

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 
+	"meshnode/node/filewatch"
 	"meshnode/node/rights"
 	"meshnode/node/supervisor"
 )
@@ -111,7 +111,7 @@ const (
 // watch has the files in a folder guarded. The lock is held.
 func (s *sharedSockets) watch(folder string) {
 	if s.guards == nil {
-		w, err := fsnotify.NewWatcher()
+		w, err := filewatch.Open()
 		if err != nil {
 			return // a file comes back when its worker has ended
 		}
@@ -122,14 +122,13 @@ func (s *sharedSockets) watch(folder string) {
 }
 
 // guard gives files their names back as soon as workers that leave have removed them, until all are gone.
-func (s *sharedSockets) guard(w *fsnotify.Watcher) {
+func (s *sharedSockets) guard(w *filewatch.Watcher) {
 	t := time.NewTicker(guardEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-w.Events:
-		case err := <-w.Errors:
-			_ = err // there were more changes than it could tell of
+		case <-w.Overflow:
 		case <-t.C:
 		}
 		if s.guardOnce() {

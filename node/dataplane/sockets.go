@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/proxy"
+	"meshnode/node/filewatch"
 	"meshnode/node/rights"
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/nodeipc"
@@ -32,8 +32,8 @@ type sharedSockets struct {
 	open    map[listenKey]*sharedSocket
 	leaving map[string]string // workers that may be told to end, and their apps
 
-	guards  *fsnotify.Watcher // of the folders of their files; nil = none is guarded
-	guarded time.Time         // until when they are at most
+	guards  *filewatch.Watcher // of the folders of their files; nil = none is guarded
+	guarded time.Time          // until when they are at most
 }
 
 type sharedSocket struct {

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 
+	"meshnode/node/filewatch"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -24,7 +24,7 @@ type handOvers struct {
 
 	mu      sync.Mutex                    // mu is held while shared paths are moved, and guards what follows.
 	usages  map[string]*usage             // by usage.project
-	watcher *fsnotify.Watcher             // nil until a file is shared
+	watcher *filewatch.Watcher            // nil until a file is shared
 	watched map[string]string             // the folder of each shared file, by the file's path there
 	running map[string][]supervisor.Files // one for each process, by app
 	work    sync.WaitGroup

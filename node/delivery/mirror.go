@@ -7,6 +7,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"meshnode/node/filewatch"
 	"meshnode/node/supervisor"
 )
 
@@ -22,10 +23,9 @@ func (h *handOvers) watch(u *usage) {
 				continue
 			}
 			if h.watcher == nil {
-				if h.watcher, err = fsnotify.NewWatcher(); err == nil {
+				if h.watcher, err = filewatch.Open(); err == nil {
 					watcher := h.watcher
 					h.work.Go(func() { h.mirrorSaves(watcher) })
-					h.work.Go(func() { h.logWatchErrors(watcher) })
 				}
 			}
 			if path := filepath.Join(f.Folder, inside); err == nil {
@@ -38,20 +38,13 @@ func (h *handOvers) watch(u *usage) {
 	}
 }
 
-func (h *handOvers) mirrorSaves(watcher *fsnotify.Watcher) {
+func (h *handOvers) mirrorSaves(watcher *filewatch.Watcher) {
 	for e := range watcher.Events {
 		h.mu.Lock()
 		if folder := h.watched[e.Name]; folder != "" && e.Has(fsnotify.Create) {
 			h.mirror(h.usages[filepath.Base(filepath.Dir(folder))])
 		}
 		h.mu.Unlock()
-	}
-}
-
-// logWatchErrors must never wait for the lock: fsnotify sends an error while it holds its own lock, which watch needs.
-func (h *handOvers) logWatchErrors(watcher *fsnotify.Watcher) {
-	for err := range watcher.Errors {
-		h.d.log.Debug("a save of a shared file may have been missed", "err", err)
 	}
 }
 

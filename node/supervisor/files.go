@@ -14,6 +14,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"meshnode/node/filewatch"
 	"meshnode/node/rights"
 	"meshnode/node/supervisor/globs"
 )
@@ -37,7 +38,7 @@ type fileWatch struct {
 type appWatch struct {
 	m       *minder
 	of      *Spec
-	w       *fsnotify.Watcher
+	w       *filewatch.Watcher
 	user    *rights.User // whose files they are
 	roots   []globs.Root
 	ignored *globs.Patterns
@@ -95,7 +96,7 @@ func sameWatch(a, b *Spec) bool {
 }
 
 func (m *minder) watch(spec *Spec) (*appWatch, error) {
-	w, err := fsnotify.NewWatcher()
+	w, err := filewatch.Open()
 	if errors.Is(err, syscall.EMFILE) {
 		return nil, fmt.Errorf("%w: the kernel has no more for this user; raise fs.inotify.max_user_instances", err)
 	}
@@ -212,13 +213,8 @@ func (a *appWatch) run() {
 					note(e.Name)
 				}
 			})
-		case err, ok := <-a.w.Errors:
-			if !ok {
-				return
-			}
-			if errors.Is(err, fsnotify.ErrEventOverflow) {
-				note("too many at once")
-			}
+		case <-a.w.Overflow:
+			note("too many at once")
 		case <-back.C:
 			if len(a.missing) == 0 {
 				continue

@@ -1,0 +1,47 @@
+package filewatch
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/fsnotify/fsnotify"
+)
+
+// Watcher reports changes in the folders that were added. It needs Close.
+type Watcher struct {
+	// Events is closed by Close.
+	Events <-chan fsnotify.Event
+	// Overflow receives a value when the kernel has dropped events.
+	Overflow <-chan struct{}
+
+	inner   *fsnotify.Watcher
+	reading sync.WaitGroup
+}
+
+// Open returns a Watcher without folders.
+func Open() (*Watcher, error) {
+	inner, err := fsnotify.NewWatcher()
+	if err != nil {
+		return nil, err
+	}
+	overflow := make(chan struct{}, 1)
+	w := &Watcher{Events: inner.Events, Overflow: overflow, inner: inner}
+	// When a watched folder is renamed and then removed, fsnotify sends an error while it holds the lock that Add needs.
+	w.reading.Go(func() {
+		for err := range inner.Errors {
+			if errors.Is(err, fsnotify.ErrEventOverflow) && len(overflow) == 0 {
+				overflow <- struct{}{}
+			}
+		}
+	})
+	return w, nil
+}
+
+// Add watches the entries of a folder.
+func (w *Watcher) Add(folder string) error { return w.inner.Add(folder) }
+
+// Close ends all watches.
+func (w *Watcher) Close() error {
+	defer w.reading.Wait()
+	return w.inner.Close()
+}
