@@ -15,8 +15,12 @@ import (
 // Recover claims a worker for every client connection that its process, or one that it started, holds on the app's addresses: a former run
 // of the node gave them to it. Without it they would not count, and a drain would not wait for them. reports is set where the process itself
 // tells what it has: then only those that it started are looked at.
-func (s *Server) Recover(app, worker string, pid int, reports bool) error {
+// closed are ports of the app that may have no listener any more.
+func (s *Server) Recover(app, worker string, pid int, reports bool, closed ...uint16) error {
 	ports := make(map[uint16]bool)
+	for _, port := range closed {
+		ports[port] = true
+	}
 	for _, l := range s.Listeners() {
 		if l.App == app {
 			ports[l.Addr.Port()] = true

@@ -35,6 +35,13 @@ func (r *routes) shut() {
 // drainLook is how often it is looked whether a worker that leaves accepts nothing by itself any more.
 const drainLook = 20 * time.Millisecond
 
+// Recover implements supervisor.Router. It does not wait for the worker's own report, which may come after Drained has looked.
+func (r *routes) Recover(w supervisor.Worker, ports []uint16) {
+	if err := r.Proxy.Recover(w.App, w.ID, w.PID, false, ports...); err != nil {
+		r.log.Warn("a draining worker may end before its connections", "worker", w.ID, "err", err)
+	}
+}
+
 // Drained implements supervisor.Router.
 func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
 	p := r.Balancer.Picker(w.App)

@@ -68,6 +68,16 @@ func (p *process) record() record {
 	return r
 }
 
+// clientPorts are the TCP ports on which a Node.js worker listens.
+func (r record) clientPorts() (ports []uint16) {
+	for _, q := range r.Listens {
+		if !q.UDP() && q.Port > 0 {
+			ports = append(ports, uint16(q.Port))
+		}
+	}
+	return ports
+}
+
 // rights returns the worker's file permissions. For a deleted account it uses the numeric ID.
 func (r record) rights() *rights.User {
 	if r.User == os.Getuid() {
@@ -273,6 +283,10 @@ func (s *slot) take(p *process, r record) {
 	switch {
 	case r.Retiring:
 		pr.leftover = append(pr.leftover, p)
+		if pr.cur == nil { // list shows it, unless a successor serves in its place
+			s.status = Status{App: s.app, Slot: s.index, State: StateDraining, PID: p.PID, Worker: p.ID, Mode: p.Mode, Release: p.Release,
+				Restarts: r.Restarts, StartedAt: p.started}
+		}
 	case pr.cur == nil:
 		pr.cur, pr.begun, pr.spec = p, true, p.spec
 		s.status = Status{App: s.app, Slot: s.index, State: StateStarting, PID: p.PID, Worker: p.ID, Mode: p.Mode, Release: p.Release,
@@ -316,6 +330,9 @@ func (s *slot) resume() {
 	}
 	for _, p := range pr.leftover {
 		s.sup.wg.Go(func() { p.watch(s) })
+		if r := p.record(); !r.Asked { // else it has had its time to drain
+			p.place.router.Recover(p.Worker, r.clientPorts())
+		}
 		p.retiring = false
 		s.retire(p)
 	}
