@@ -78,7 +78,7 @@ func Open(o Options) (*Delivery, error) {
 		arrived: make(chan struct{}, 1), parcels: make(map[string]*parcel), making: make(map[string]*parcel)}
 	d.left = &leftovers{d: d}
 	d.handOvers = &handOvers{d: d, usages: make(map[string]*usage), watched: make(map[string]string),
-		running: make(map[string][]supervisor.Files)}
+		running: make(map[string][]supervisor.Files), copied: make(map[string]bool)}
 	d.collector = &collector{Delivery: d, donors: make(map[string]bool)}
 	return d, nil
 }

@@ -27,7 +27,7 @@ func (e *Export) Add(ctx context.Context, b spec.Bundle, emit func([]byte) error
 	if b.IsZero() || err != nil || e.seen[name] {
 		return nil //nolint:nilerr // an app that runs in place has no bundle
 	}
-	if _, err := (&parcel{d: e.d}).fetch(ctx, name); err != nil {
+	if _, err := (&parcel{d: e.d, dir: e.d.o.Folder, packed: true}).fetch(ctx, name); err != nil {
 		return err
 	}
 	root, index, err := e.d.depot.Open(name)

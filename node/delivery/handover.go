@@ -27,6 +27,7 @@ type handOvers struct {
 	watcher *filewatch.Watcher            // nil until a file is shared
 	watched map[string]string             // the folder of each shared file, by the file's path there
 	running map[string][]supervisor.Files // one for each process, by app
+	copied  map[string]bool               // homes that are only a second name of a saved file
 	work    sync.WaitGroup
 }
 
@@ -89,7 +90,7 @@ func (d *Delivery) AfterExit(worker supervisor.Spec) {
 			h.report(h.save(u))
 		}
 		err := h.collectReplaced(u)
-		if f := u.find(ended.Folder); f != nil && err == nil && !h.runsIn(u) {
+		if f := u.find(ended.Folder); f != nil && err == nil {
 			err = h.relink(u, *f, true)
 		}
 		return err
@@ -121,6 +122,7 @@ func (h *handOvers) collectReplaced(u *usage) (err error) {
 				setAside = func(home string) error { return moveOut(home, home+".older") }
 			}
 			moved[name] = true
+			delete(h.copied, h.home(u, name))
 			if !slices.Contains(u.Replaced, name) {
 				u.Replaced = append(u.Replaced, name)
 				h.report(h.save(u))
@@ -131,21 +133,24 @@ func (h *handOvers) collectReplaced(u *usage) (err error) {
 	return err
 }
 
-// runsIn reports whether any worker runs in a folder of the project.
-func (h *handOvers) runsIn(u *usage) bool {
+// isInUse reports whether a running worker of the project shares a path.
+func (h *handOvers) isInUse(u *usage, name string) bool {
 	for _, runs := range h.running {
-		if slices.ContainsFunc(runs, func(f supervisor.Files) bool { return u.find(f.Folder) != nil }) {
-			return true
+		for _, run := range runs {
+			if f := u.find(run.Folder); f != nil && slices.Contains(f.Shared, name) {
+				return true
+			}
 		}
 	}
 	return false
 }
 
-// relink makes the links of a folder again that are missing. If its workers have just deleted one, the file leaves its home too.
+// relink makes the links of a folder again that are missing. If a path's last worker has just deleted one, the file leaves its home too.
 func (h *handOvers) relink(u *usage, f supervisor.Files, deleted bool) (err error) {
 	for _, name := range f.Shared {
 		inside, outside := resolved(f.Folder, name)
-		if path := filepath.Join(f.Folder, inside); outside != nil || exists(path) || !exists(filepath.Dir(path)) {
+		if path := filepath.Join(f.Folder, inside); outside != nil || exists(path) || !exists(filepath.Dir(path)) ||
+			deleted && h.isInUse(u, name) {
 			continue
 		}
 		err = errors.Join(err, withPlace(f.Folder, inside, h.home(u, name), func(s *place) (err error) {

@@ -493,3 +493,31 @@ func TestFolderStaysUntilItsFilesAreTaken(t *testing.T) {
 	d.collector.collect(&spec.Cluster{ID: "c", Apps: spec.NewApps(map[string]spec.App{"shop": next.app})})
 	reads(t, "picture", next.start().path("uploads/1.jpg"))
 }
+
+// Rotating a log renames only the link, so the home has the last name of the old lines.
+func TestMirrorKeepsTheVersionBehindTheLink(t *testing.T) {
+	d := withoutMirror(t)
+	r := unpacked(t, d, []string{"events.log"}, "events.log", "old lines").start()
+	for _, text := range []string{"new lines", "newer lines"} {
+		if err := os.Rename(r.path("events.log"), r.path("events.log."+text)); err != nil {
+			t.Fatal(err)
+		}
+		write(t, r.path("events.log"), text)
+		d.handOvers.mirror(d.handOvers.usages["shop"])
+		reads(t, text, r.home("events.log"))
+		reads(t, "old lines", r.home("events.log.older"))
+	}
+}
+
+func TestDeletedFileStaysDeletedBesideAnotherApp(t *testing.T) {
+	d := withoutMirror(t)
+	unpacked(t, d, []string{"uploads"}).as("mailer").start()
+	first := unpacked(t, d, []string{"db.json"}, "db.json", "1").start()
+	if err := os.Remove(first.path("db.json")); err != nil {
+		t.Fatal(err)
+	}
+	d.AfterExit(first.worker)
+	if _, err := os.Stat(unpacked(t, d, []string{"db.json"}).start().path("db.json")); !errors.Is(err, os.ErrNotExist) {
+		t.Error("it is back: ", err)
+	}
+}

@@ -18,6 +18,12 @@ import (
 // leftFolder keeps what apps have written and no release shows any more, in the data folder: by project and release.
 const leftFolder = "left"
 
+// supersededSuffix marks the folders there that hold versions of shared paths. Only the operator removes those.
+const supersededSuffix = ".shared"
+
+// leftWarning is the size of leftFolder from which status warns (bytes).
+const leftWarning = keptBytes / 5 * 4
+
 // maxNotices is how many paths of leftFolder status names at most.
 const maxNotices = 16
 
@@ -43,7 +49,7 @@ func (l *leftovers) keepLeft(from, folder, rel string) (string, error) {
 func (l *leftovers) keepSuperseded(folder string) func(home string) error {
 	return func(home string) error {
 		rel := strings.TrimPrefix(home, filepath.Dir(l.d.beside(folder, sharedFolder))+"/")
-		to, err := l.keepLeft(home, folder, rel)
+		to, err := l.keepLeft(home, folder+supersededSuffix, rel)
 		if err == nil {
 			l.noteSuperseded(to)
 		}
@@ -71,7 +77,7 @@ func (l *leftovers) rescuer(s *place, f supervisor.Files, inside string) func(na
 		isWritten := l.d.writtenIn(f)
 		return eachFile(s.in, []string{name}, "", func(found string, at time.Time) error {
 			if rel := inside + strings.TrimPrefix(found, name); isWritten(rel, at) {
-				to, err := l.keepLeft(filepath.Join(s.in.Path(), found), f.Folder, rel)
+				to, err := l.keepLeft(filepath.Join(s.in.Path(), found), f.Folder+supersededSuffix, rel)
 				if err != nil {
 					return err
 				}
@@ -101,7 +107,7 @@ func moveOut(from, to string) error {
 	return withPlace(filepath.Dir(from), filepath.Base(from), to, func(s *place) error { return s.in.Move(s.name, s.keeps, s.kept) })
 }
 
-// clearLeft removes the oldest of what was left, once all of it is more than is kept of former releases. The newest always stays.
+// clearLeft removes the older of what was left that exceeds keptBytes, but only after status has warned. The newest always stays.
 func (l *leftovers) clearLeft() {
 	dirs, _ := filepath.Glob(filepath.Join(l.d.o.Folder, leftFolder, "*", "*"))
 	made := make(map[string]time.Time)
@@ -111,9 +117,14 @@ func (l *leftovers) clearLeft() {
 		}
 	}
 	slices.SortFunc(dirs, func(a, b string) int { return made[b].Compare(made[a]) })
+	l.mu.Lock()
+	warned := l.bytes > leftWarning
+	l.mu.Unlock()
 	var sum int64
-	for i, dir := range dirs {
-		if sum += sizeOf(dir); sum > keptBytes && i > 0 {
+	for _, dir := range slices.DeleteFunc(dirs, func(dir string) bool { return strings.Contains(filepath.Base(dir), supersededSuffix) }) {
+		if size := sizeOf(dir); !warned || sum == 0 || sum+size <= keptBytes {
+			sum += size
+		} else {
 			l.d.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
 			_ = os.RemoveAll(dir) // the next round tries again
 		}
@@ -146,7 +157,7 @@ func (l *leftovers) warnings() (out []api.Warning) {
 			api.Warning{What: fmt.Sprintf("a shared path on %s had two versions; the one that gave way is %s", l.d.o.Cluster.Node, path),
 				Remedy: "take from it what you need, and remove it"})
 	}
-	if l.bytes > keptBytes/5*4 {
+	if l.bytes > leftWarning {
 		out = append(out,
 			api.Warning{What: fmt.Sprintf("apps have left %d MiB in former releases on %s; above %d MiB the oldest files are removed",
 				l.bytes>>20, l.d.o.Cluster.Node, keptBytes>>20),

@@ -8,6 +8,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"meshnode/node/filewatch"
+	"meshnode/node/rights"
 	"meshnode/node/supervisor"
 )
 
@@ -64,11 +65,22 @@ func (h *handOvers) mirror(u *usage) {
 				continue
 			}
 			_ = withPlace(f.Folder, inside, h.home(u, name), func(s *place) error { // it fails if the app has saved again meanwhile
-				arriving := beside(s.kept, "new")
-				return errors.Join(s.in.Link(s.name, s.keeps, arriving), s.keeps.Rename(arriving, s.kept), s.keeps.RemoveAll(arriving))
+				if !h.copied[s.stays] && !s.isAtHome() && has(s.keeps, s.kept) { // the app may have renamed the link, to keep that version
+					if err := addName(s, s.keeps, s.kept, s.kept+".older"); err != nil {
+						return err
+					}
+				}
+				h.copied[s.stays] = true
+				return addName(s, s.in, s.name, s.kept)
 			})
 		}
 	}
+}
+
+// addName gives a file a second name beside its home, in place of what has that name.
+func addName(s *place, from *rights.Folder, name, second string) error {
+	arriving := beside(s.kept, "new")
+	return errors.Join(from.Link(name, s.keeps, arriving), s.keeps.Rename(arriving, second), s.keeps.RemoveAll(arriving))
 }
 
 // Close ends the watch of shared files.

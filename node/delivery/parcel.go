@@ -144,20 +144,17 @@ func (p *parcel) make(ctx context.Context) error {
 // linkExisting links the shared paths that have a home already. Removing their deployed files may take long, and clients of a stop-first
 // app would wait for that. It changes no home. A path that leads out of the project is refused here, before any worker is replaced.
 func (p *parcel) linkExisting(dir string, owner, group int) error {
-	h := p.d.handOvers
-	return h.update(p.dir, func(u *usage) error {
-		for _, name := range p.app.Bundle.SharedPaths {
-			inside, err := resolved(dir, name)
-			if home := h.home(u, name); err == nil && exists(home) {
-				err = errors.Join(makeFolders(dir, filepath.Dir(inside), owner, group),
-					withPlace(dir, inside, home, func(s *place) error { return s.link(func(string) error { return nil }) }))
-			}
-			if err != nil {
-				return err
-			}
+	for _, name := range p.app.Bundle.SharedPaths {
+		inside, err := resolved(dir, name)
+		if home := filepath.Join(p.d.shared(p.app), name); err == nil && exists(home) {
+			err = errors.Join(makeFolders(dir, filepath.Dir(inside), owner, group),
+				withPlace(dir, inside, home, func(s *place) error { return s.link(func(string) error { return nil }) }))
 		}
-		return nil
-	})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // passable is the mode of folders that workers of other users go through, and nobody looks into.
