@@ -199,7 +199,8 @@ func TestNodeGoesAwayWhileWaiting(t *testing.T) {
 }
 
 func TestParseScale(t *testing.T) {
-	for word, want := range map[string]string{"4": "4", "+4": "+4", "-4": "-4", "max": "max", "Max": "max", "004": "4", "1024": "1024"} {
+	for word, want := range map[string]string{"4": "4", "+4": "+4", "-4": "-4", "max": "max", "Max": "max", "004": "4", "1024": "1024",
+		"1": "1", "+1": "+1", "-1": "-1"} {
 		if got, err := parseScale(word); got != want || err != nil {
 			t.Errorf("%q: %q, %v", word, got, err)
 		}
