@@ -216,7 +216,7 @@ func warnOfReplaced(c *console, old, app spec.App) {
 // sayUnshared says which data the next release does not see, though the one before did.
 func sayUnshared(c *console, old, app spec.App) {
 	for _, path := range old.Bundle.SharedPaths {
-		if !slices.ContainsFunc(app.Bundle.SharedPaths, func(now string) bool { return strings.HasPrefix(path+"/", now+"/") }) {
+		if !slices.ContainsFunc(app.Bundle.SharedPaths, func(now string) bool { return spec.Within(path, now) }) {
 			c.say("warning: %s is no shared path of %s any more: the new release has what was deployed there, and what the app has written stays behind; it is back with -shared %s, or in shared_paths", path, app.Name, path)
 		}
 	}

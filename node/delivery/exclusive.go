@@ -40,12 +40,7 @@ func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, moves bool) {
 
 // isSQLite reports whether a file begins as a database of SQLite, which is changed in place and has locks of its own.
 func isSQLite(path string) bool {
-	in, err := rights.OpenFolder(filepath.Dir(path), 0)
-	if err != nil {
-		return false
-	}
-	defer in.Close()
-	file, err := in.Open(filepath.Base(path))
+	file, err := rights.Open(path)
 	if err != nil {
 		return false
 	}

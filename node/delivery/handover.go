@@ -264,7 +264,7 @@ func (h *handOvers) takeOver(u *usage, f *supervisor.Files, name string) error {
 		if err := h.share(s, *f, inside); err != nil {
 			return err
 		}
-		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return strings.HasPrefix(p, name+"/") }), name)
+		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return spec.Within(p, name) }), name)
 		return h.save(u)
 	})
 }

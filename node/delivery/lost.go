@@ -107,7 +107,7 @@ func (d *Delivery) lost(old supervisor.Files, shared []string) (out []string) {
 	count := make(map[string]int)
 	for _, rel := range files {
 		isShared := func(name string) bool {
-			return strings.HasPrefix(rel+"/", name+"/") || strings.HasPrefix(rel, name+"-")
+			return spec.Within(rel, name) || strings.HasPrefix(rel, name+"-")
 		}
 		if slices.ContainsFunc(slices.Concat(shared, old.Shared), isShared) || slices.ContainsFunc(strings.Split(rel, "/"), isPassing) {
 			continue

@@ -49,7 +49,7 @@ func (p *Project) checkSharedPath(app spec.App, name string) error {
 	if _, err := os.Lstat(filepath.Join(p.Root, name)); err != nil && strings.Contains(name, "*") {
 		return fmt.Errorf("shared_paths: %s is a pattern; name the file or its folder", name)
 	}
-	if script := scriptOf(app.Command); strings.HasPrefix(script+"/", path.Join(spec.InRelease, name)+"/") {
+	if script := scriptOf(app.Command); spec.Within(script, path.Join(spec.InRelease, name)) {
 		p.Say("warning: the shared path %s holds the script of %s, so later deploys do not change its code", name, app.Name)
 	}
 	return nil

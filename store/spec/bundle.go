@@ -59,7 +59,7 @@ func (b Bundle) Sharing(now Bundle) Bundle {
 	}
 	b = b.clone()
 	b.SharedPaths = slices.DeleteFunc(b.SharedPaths, func(old string) bool {
-		return slices.ContainsFunc(now.SharedPaths, func(p string) bool { return p != old && (within(p, old) || within(old, p)) })
+		return slices.ContainsFunc(now.SharedPaths, func(p string) bool { return p != old && (Within(p, old) || Within(old, p)) })
 	})
 	for _, p := range now.SharedPaths {
 		if !slices.Contains(b.SharedPaths, p) {
@@ -77,7 +77,7 @@ func (b Bundle) process() Bundle {
 
 func (b Bundle) validate(dir string) error {
 	if b.IsZero() {
-		if within(dir, InRelease) {
+		if Within(dir, InRelease) {
 			return errors.New("dir: there is no bundle that it could be in")
 		}
 		return nil
@@ -95,7 +95,7 @@ func (b Bundle) validate(dir string) error {
 			problems = append(problems, fmt.Errorf("shared_paths: %w", err))
 		}
 		for _, other := range b.SharedPaths[:i] {
-			if within(p, other) || within(other, p) {
+			if Within(p, other) || Within(other, p) {
 				problems = append(problems, fmt.Errorf("shared_paths: %s and %s: one is in the other", clip(other), clip(p)))
 			}
 		}
@@ -122,8 +122,8 @@ func LooksLikeFile(p string) bool {
 // IsEnvFile reports whether a path is that of a file with variables, which apps only read.
 func IsEnvFile(p string) bool { return strings.HasPrefix(path.Base(p), ".env") }
 
-// within reports whether a path is a folder or in it.
-func within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
+// Within reports whether a path is a folder or in it.
+func Within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
 // Moved returns a with all paths that lead into one folder leading into another. They may stand within a word, as in --config=/srv/app/x.json.
 func (a App) Moved(from, to string) App {

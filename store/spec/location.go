@@ -163,7 +163,7 @@ func (w Web) loops(r Redirect) bool {
 	to, _, _ = strings.Cut(to, "?")
 	to = strings.TrimSuffix(to, "/*")
 	if below {
-		return within(to, from)
+		return Within(to, from)
 	}
 	return to == from || from == "/" && to == ""
 }
