@@ -31,7 +31,7 @@ const (
 	format       = "1\n"
 )
 
-// maxNotes is how many warnings a snapshot keeps.
+// maxNotes is how many warnings a snapshot keeps, and how many gaps of files.
 const maxNotes = 100
 
 // ErrDamaged says that a snapshot is not whole.
@@ -71,6 +71,13 @@ func (w *Writer) Note(format string, args ...any) {
 	}
 }
 
+// lack records something that was asked for and is not in the snapshot.
+func (w *Writer) lack(what string) {
+	if len(w.Summary.Missing) < maxNotes {
+		w.Summary.Missing = append(w.Summary.Missing, what)
+	}
+}
+
 // Add writes one entry. body has h.Size bytes.
 func (w *Writer) Add(h *tar.Header, body io.Reader) error {
 	if w.err != nil {
@@ -90,11 +97,14 @@ func (w *Writer) AddBytes(name string, body []byte) error {
 		bytes.NewReader(body))
 }
 
-// Append copies the entries and the warnings of another snapshot.
+// Append copies the entries, the warnings and the gaps of another snapshot.
 func (w *Writer) Append(other io.Reader) error {
 	summary, err := Read(other, w.Add)
 	for _, note := range summary.Notes {
 		w.Note("%s", note)
+	}
+	for _, gap := range summary.Missing {
+		w.lack(gap)
 	}
 	return err
 }

@@ -13,6 +13,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"golang.org/x/sys/unix"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -158,4 +161,22 @@ func TestDatabaseInUseIsSavedWhole(t *testing.T) {
 			t.Errorf("%s: %v\n%s", mode, err, got)
 		}
 	}
+}
+
+// The gap also reaches the snapshot of the server that was asked.
+func TestDatabaseThatStaysLockedIsMissing(t *testing.T) {
+	from := folderOf(t, "app.db", "SQLite format 3\x00")
+	db, err := os.OpenFile(filepath.Join(from, "app.db"), os.O_RDWR, 0)
+	must(t, err, lock(db, unix.F_WRLCK, sharedFirst, sharedSize))
+	defer db.Close()
+	synctest.Test(t, func(t *testing.T) {
+		var part bytes.Buffer
+		peer, asked := NewWriter(&part), NewWriter(io.Discard)
+		must(t, peer.AddTree(from, SharedName("web-1", "shop")), peer.Close(), asked.Append(&part))
+		for _, w := range []*Writer{peer, asked} {
+			if missing := w.Summary.Missing; len(missing) != 1 || !strings.Contains(missing[0], "shared/web-1/shop/app.db") {
+				t.Errorf("missing are %q", missing)
+			}
+		}
+	})
 }

@@ -54,7 +54,7 @@ func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, h *tar.Header, a
 		err = t.copyLocked(in, db, name, copies)
 	}
 	if err != nil {
-		t.Note("%s is saved as a plain file, and its copy may be damaged: %v", h.Name, err)
+		t.lack(fmt.Sprintf("a safe copy of %s, which is saved as a plain file and may be damaged: %v", h.Name, err))
 		return t.addFile(db, h)
 	}
 	for _, end := range []string{"", "-journal", "-shm", "-wal"} {
