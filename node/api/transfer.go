@@ -15,7 +15,10 @@ const errorTrailer = "Meshnode-Error"
 // TransferOperation is one whose request and answer are streams of any length. They end when no byte moves for stallTime.
 type TransferOperation struct{ pattern, role, word string }
 
+// stallTime leaves room for the quiet phases of a node: the copy of a large database, and the sync of what it has unpacked.
 const stallTime = 10 * time.Minute
+
+var errStalled = fmt.Errorf("no data has moved for %.0f minutes", stallTime.Minutes())
 
 // Transfer is one use of a TransferOperation.
 type Transfer struct {
@@ -74,20 +77,48 @@ func (s *Server) serveTransfer(w http.ResponseWriter, r *http.Request, route Rou
 	}
 }
 
-// Transfer carries out an operation with streams. It returns the node's error also if the answer had begun.
-func (c *Client) Transfer(ctx context.Context, o TransferOperation, t Transfer) error {
-	method, path := pathOf(o.pattern, t.Parts)
-	request, err := http.NewRequestWithContext(ctx, method, "http://node"+path+"?"+t.Query, t.Send)
-	if err != nil {
-		return fmt.Errorf("make the request: %w", err)
+// readerFunc is a function as an io.Reader.
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// beginTransfer sends the request, and calls stalled if the node takes nothing of it for stallTime. The wait for t.Send does not count.
+func (c *Client) beginTransfer(ctx context.Context, o TransferOperation, t Transfer, stalled func()) (*http.Response, error) {
+	limit := time.AfterFunc(stallTime, stalled)
+	defer limit.Stop()
+	var body io.Reader
+	if t.Send != nil {
+		body = readerFunc(func(b []byte) (int, error) {
+			limit.Stop()
+			defer limit.Reset(stallTime)
+			return t.Send.Read(b)
+		})
 	}
-	response, err := c.do(request, c.patient)
+	method, path := pathOf(o.pattern, t.Parts)
+	request, err := http.NewRequestWithContext(ctx, method, "http://node"+path+"?"+t.Query, body)
+	if err != nil {
+		return nil, fmt.Errorf("make the request: %w", err)
+	}
+	return c.do(request, c.patient)
+}
+
+// Transfer carries out an operation with streams. It returns the node's error also if the answer had begun.
+// Only the time in which it waits for the node counts as a stall, so t.Send and t.Read may be slow.
+func (c *Client) Transfer(ctx context.Context, o TransferOperation, t Transfer) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := func() { cancel(errStalled) }
+	response, err := c.beginTransfer(ctx, o, t, stalled)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
-	err = t.Read(response.Body)
-	_, _ = io.CopyN(io.Discard, response.Body, maxBody) // the trailer follows the body
+	answer := readerFunc(func(b []byte) (int, error) {
+		defer time.AfterFunc(stallTime, stalled).Stop()
+		return response.Body.Read(b)
+	})
+	err = t.Read(answer)
+	_, _ = io.CopyN(io.Discard, answer, maxBody) // the trailer follows the body
 	var failed Error
 	if json.Unmarshal([]byte(response.Trailer.Get(errorTrailer)), &failed) == nil {
 		return &failed

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"meshnode/mesh"
 	"meshnode/node/api"
@@ -54,7 +56,7 @@ func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
 		case !m.Status.Up():
 			err = errors.New("it is down")
 		default:
-			err = c.cluster.Client(m).Transfer(ctx, api.OpLocalBackup, api.Transfer{Read: func(part io.Reader) error {
+			err = c.transfer(ctx, name, api.OpLocalBackup, api.Transfer{Read: func(part io.Reader) error {
 				begun = true
 				return w.Append(part)
 			}})
@@ -66,6 +68,26 @@ func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
 		}
 	}
 	return nil
+}
+
+// transfer ends as soon as the other server counts as down. Gossip tells a frozen server from a quiet one long before the stream can.
+func (c *rescue) transfer(ctx context.Context, node string, o api.TransferOperation, t api.Transfer) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watcher.Go(func() {
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+				if m, known := c.cluster.Members()[node]; !known || !m.Status.Up() {
+					cancel(fmt.Errorf("%s is down", node))
+				}
+			}
+		}
+	})
+	return c.cluster.Client(c.cluster.Members()[node]).Transfer(ctx, o, t)
 }
 
 // pinnedToAbsent names the apps whose shared files are on a server that is down, or no member any more.
@@ -117,11 +139,10 @@ func (c *rescue) restoreShared(ctx context.Context, r api.Request, in io.Reader,
 	if node == c.cluster.Node {
 		return c.restoreLocalShared(ctx, r, in, out)
 	}
-	m, known := c.cluster.Members()[node]
-	if !known {
+	if _, known := c.cluster.Members()[node]; !known {
 		return api.Errorf(api.CodeNotFound, "see: meshnode members", "there is no server %q", node)
 	}
-	return c.cluster.Client(m).Transfer(ctx, api.OpLocalRestoreShared, api.Transfer{Send: in, Read: func(answer io.Reader) error {
+	return c.transfer(ctx, node, api.OpLocalRestoreShared, api.Transfer{Send: in, Read: func(answer io.Reader) error {
 		_, err := io.Copy(out, answer)
 		return err
 	}})
