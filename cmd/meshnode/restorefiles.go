@@ -17,94 +17,9 @@ import (
 	"meshnode/store/spec"
 )
 
-// successors name the server that takes the place of each server of a snapshot.
-type successors struct {
-	of    map[string]string
-	order []string // those of pinned apps first, which choose first
-}
-
-// matchServers keeps each name that the cluster has, and gives the other servers' parts to the remaining ones in turn.
-func matchServers(from *snapshotFile, members []api.MemberStatus) successors {
-	var pinned, named, present []string
-	for _, app := range from.state.Apps.All() {
-		if named = append(named, app.Placement.Nodes...); app.Placement.Pinned {
-			pinned = slices.AppendSeq(pinned, maps.Keys(app.Placed))
-		}
-	}
-	for _, folder := range from.shared {
-		named = append(named, folder.Node)
-	}
-	s := successors{of: make(map[string]string)}
-	for _, m := range members {
-		if m.Status != "left" { // one that is down keeps its part
-			s.of[m.Node] = m.Node
-		}
-		if m.Status == "alive" && !m.NoWorkers {
-			present = append(present, m.Node)
-		}
-	}
-	slices.Sort(present)
-	all := slices.Concat(slices.Sorted(slices.Values(pinned)), slices.Sorted(slices.Values(named)))
-	turns := append(slices.DeleteFunc(slices.Clone(present), func(node string) bool { return slices.Contains(all, node) }), present...)
-	for _, node := range all {
-		if s.of[node] == "" && len(turns) > 0 {
-			s.of[node], turns = turns[0], append(turns[1:], turns[0])
-		}
-		if s.of[node] != "" && !slices.Contains(s.order, node) {
-			s.order = append(s.order, node)
-		}
-	}
-	return s
-}
-
-// rename returns a snapshot's configuration with the present servers in the apps' rules. An app that still waits for a server goes on so.
-func (s successors) rename(have, from *spec.Cluster) *spec.Cluster {
-	out := *from
-	for name, app := range from.Apps.All() {
-		app = app.Clone()
-		for i, node := range app.Placement.Nodes {
-			if s.of[node] != "" && !slices.Contains(have.Apps.Named(name).Placement.Nodes, node) {
-				app.Placement.Nodes[i] = s.of[node]
-			}
-		}
-		out.Apps = out.Apps.With(name, app)
-	}
-	return &out
-}
-
-// restored returns what an app brings from the snapshot.
-func (s successors) restored(saved spec.App) *spec.Restored {
-	restored := &spec.Restored{Project: saved.Project, Step: saved.Step.State, Since: saved.Since, Placed: make(map[string]int)}
-	if restored.Step == spec.Running {
-		restored.Step = spec.Failed
-	}
-	for node, workers := range saved.Placed {
-		if saved.Placement.Pinned && s.of[node] != "" {
-			restored.Placed[s.of[node]] += workers
-		}
-	}
-	return restored
-}
-
-// text says where the files of a snapshot go.
-func (s successors) text(from *snapshotFile) string {
-	var b strings.Builder
-	for _, node := range s.order {
-		if s.of[node] != node {
-			fmt.Fprintf(&b, "%s takes the place of the server %s\n", s.of[node], node)
-		}
-	}
-	for _, f := range from.shared {
-		fmt.Fprintf(&b, "shared/%s on %s: gets %s, %s, unless it has files of these names\n", f.Project, s.of[f.Node],
-			plural(f.Files, "file"),
-			humanBytes(uint64(f.Bytes)))
-	}
-	return b.String()
-}
-
 // restoreShared sends each server's shared folders to its successor. Those of pinned apps come first: where two servers become one, the
-// first copy of a path stays.
-func restoreShared(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) error {
+// first copy of a path stays. It returns the servers of the snapshot whose files did not arrive.
+func restoreShared(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) (skipped []string) {
 	for _, pinned := range []bool{true, false} {
 		for _, node := range to.order {
 			var projects []string
@@ -113,12 +28,16 @@ func restoreShared(ctx context.Context, c *console, client *api.Client, from *sn
 					projects = append(projects, f.Project)
 				}
 			}
-			if len(projects) == 0 {
+			if len(projects) == 0 || slices.Contains(skipped, node) || ctx.Err() != nil {
 				continue
 			}
-			kept, err := sendShared(ctx, client, to.of[node], func(w io.Writer) error { return copyShared(from, node, projects, w) })
+			kept, err := "", errors.New("it is down")
+			if to.members[to.of[node]].Status != "failed" {
+				kept, err = sendShared(ctx, client, to.of[node], func(w io.Writer) error { return copyShared(from, node, projects, w) })
+			}
 			if err != nil {
-				return err
+				c.say("meshnode: %s does not get its shared files: %v", to.of[node], err)
+				skipped = append(skipped, node)
 			}
 			for project := range strings.Lines(kept) {
 				project = strings.TrimSpace(project)
@@ -127,16 +46,21 @@ func restoreShared(ctx context.Context, c *console, client *api.Client, from *sn
 			}
 		}
 	}
-	return nil
+	return skipped
 }
 
 func hasPinnedApp(c *spec.Cluster, f sharedFolder) bool {
 	for _, app := range c.Apps.All() {
-		if app.Placement.Pinned && app.Placed[f.Node] > 0 && output.FolderName(app.Bundle.Project) == f.Project {
+		if holdsDataOf(f, app) {
 			return true
 		}
 	}
 	return false
+}
+
+// holdsDataOf reports whether an app is pinned to a folder.
+func holdsDataOf(f sharedFolder, app spec.App) bool {
+	return app.Placement.Pinned && app.Placed[f.Node] > 0 && output.FolderName(app.Bundle.Project) == f.Project
 }
 
 // sendShared streams what write makes to a server. It returns the projects whose files stay there, one in each line.
@@ -218,18 +142,22 @@ func recordsText(r api.RestoredRecords) string {
 	return b.String()
 }
 
-// restoreRecords goes on after a refusal, because the apps may work without them, as under another cluster key.
-func restoreRecords(ctx context.Context, c *console, client *api.Client, r api.RestoredRecords) {
-	for _, name := range slices.Sorted(maps.Keys(r.Secrets)) { // one may be large
-		one := api.RestoredRecords{Secrets: map[string]spec.Secret{name: r.Secrets[name]}}
-		if _, err := api.Ask(ctx, client, api.OpRestoreRecords, one); err != nil {
-			c.say("warning: the certificates do not come back: %v", err)
-			break
+// restoreRecords goes on after a refusal, because the apps may work without them, as under another cluster key. It reports whether all
+// have come back.
+func restoreRecords(ctx context.Context, c *console, client *api.Client, r api.RestoredRecords) (whole bool) {
+	whole = true
+	send := func(what string, records api.RestoredRecords) {
+		if _, err := api.Ask(ctx, client, api.OpRestoreRecords, records); err != nil {
+			if whole = false; ctx.Err() == nil {
+				c.say("meshnode: cannot restore %s: %v", what, err)
+			}
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Secrets)) { // one may be large
+		send(name, api.RestoredRecords{Secrets: map[string]spec.Secret{name: r.Secrets[name]}})
 	}
 	if len(r.Operators) > 0 {
-		if _, err := api.Ask(ctx, client, api.OpRestoreRecords, api.RestoredRecords{Operators: r.Operators}); err != nil {
-			c.say("warning: the operators do not come back: %v", err)
-		}
+		send("the operators", api.RestoredRecords{Operators: r.Operators})
 	}
+	return whole
 }

@@ -21,6 +21,7 @@ type restoration struct {
 	notes    []string
 	records  api.RestoredRecords
 	saved    map[string]spec.App // as the snapshot has them
+	skipped  []string            // servers of the snapshot whose files did not arrive
 }
 
 // changing are the names of the apps that change: first those that go, and with them their addresses. New ones come in
@@ -127,36 +128,54 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 	if err != nil {
 		return err
 	}
-	servers := matchServers(from, status.Members)
-	r := restoring(have, servers.rename(have, from.state))
-	for _, gap := range from.Missing {
-		r.notes = append(r.notes, "warning: the snapshot lacks "+gap)
-	}
-	c.say("%s", strings.TrimSuffix(fromWhere(have, from.state)+r.text()+servers.text(from), "\n"))
-	names := r.changing()
-	if len(names)+len(r.settings)+len(r.records.Secrets)+len(r.records.Operators)+len(from.shared) == 0 {
-		if s.json {
-			return c.printJSON([]outcome{})
-		}
-		return c.print("all is as in the file already")
-	}
-	if !s.yes && !c.confirm("Make it so?") {
-		c.say("meshnode: nothing was changed")
-		return quiet{exitRefused}
-	}
-	restoreRecords(ctx, c, client, r.records)
-	if len(r.settings) > 0 {
-		if _, err := client.Set(ctx, r.settings); err != nil {
-			return err
-		}
-	}
-	if err = restoreShared(ctx, c, client, from, servers); err == nil && len(names) > 0 {
-		err = restoreReleases(ctx, client, from)
-	}
+	servers, err := matchServers(have, from, status.Members)
 	if err != nil {
 		return err
 	}
-	return s.run(ctx, c, client, names, r.change(have, servers))
+	want := servers.rename(have, from.state)
+	gaps := servers.followFiles(have, want, from)
+	for _, gap := range from.Missing {
+		gaps = append(gaps, "the snapshot lacks "+gap)
+	}
+	r := restoring(have, want)
+	for _, gap := range gaps {
+		r.notes = append(r.notes, "warning: "+gap)
+	}
+	c.say("%s", strings.TrimSuffix(fromWhere(have, from.state)+r.text()+servers.text(from), "\n"))
+	whole := true
+	switch changes := len(r.changing()) + len(r.settings) + len(r.records.Secrets) + len(r.records.Operators) + len(from.shared); {
+	case changes == 0 && s.json:
+		err = c.printJSON([]outcome{})
+	case changes == 0 && len(gaps) == 0:
+		err = c.print("all is as in the file already")
+	case changes == 0:
+	case !s.yes && !c.confirm("Make it so?"):
+		c.say("meshnode: nothing was changed")
+		return quiet{exitRefused}
+	default:
+		whole = restoreRecords(ctx, c, client, r.records)
+		if r.skipped, err = r.prepare(ctx, c, client, from, servers); err == nil {
+			err = s.run(ctx, c, client, r.changing(), r.change(have, servers))
+		}
+	}
+	if err == nil && (!whole || len(gaps)+len(r.skipped) > 0) {
+		return errors.New("the restore is not complete; the lines above say what is missing")
+	}
+	return err
+}
+
+// prepare brings back what the apps need: settings and files. It returns the servers of the snapshot whose files did not arrive.
+func (r restoration) prepare(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) ([]string, error) {
+	if len(r.settings) > 0 {
+		if _, err := client.Set(ctx, r.settings); err != nil {
+			return nil, err
+		}
+	}
+	skipped := restoreShared(ctx, c, client, from, to)
+	if len(r.changing()) == 0 || ctx.Err() != nil {
+		return skipped, ctx.Err()
+	}
+	return skipped, restoreReleases(ctx, client, from)
 }
 
 // change makes one app after the other what the snapshot says.
@@ -177,6 +196,12 @@ func (r restoration) change(have *spec.Cluster, servers successors) change {
 		do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 			if _, wanted := r.want[name]; !wanted {
 				return client.Delete(ctx, name)
+			}
+			for _, node := range r.skipped {
+				if saved := r.saved[name]; saved.Placement.Pinned && saved.Placed[node] > 0 {
+					return api.Change{}, fmt.Errorf("%s is pinned to %s, which did not get its files, and is skipped; "+
+						"restore again when that server works or has left", name, servers.of[node])
+				}
 			}
 			old, known := have.Apps.Lookup(name)
 			request := api.StartRequest{App: r.want[name], Replace: known, Restored: servers.restored(r.saved[name])}

@@ -82,6 +82,53 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 	project.ExpectText(t, r, "shop: unchanged", "shared/shop on h3 has files, which stay")
 }
 
+// The server of a pinned app freezes in the middle of a backup, blocks no restore, and is replaced by a server of another name.
+func TestPinnedAppReturnsOnANewServer(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l, file := lab.New(t, 4), filepath.Join(t.TempDir(), "backup.snap")
+	nodes := newServers(l, 1, 1)
+	lost := l.Host(2).Start("-join", nodes[0].IP+":7946", "-zone", "data")
+	nodes[0].Voters(30*time.Second, 2, 1)
+	p := project.New(t, l, nodes[0], "name: shop, script: server.js, total: 1, on: { zone: data }, shared_paths: [uploads]")
+	p.Release("1", 0, "-settle", "0")
+	p.ExpectAnswer(3000, "/write", "1")
+	p.N.Must("snapshot", "save", "-shared", file)
+
+	writeRandom(t, filepath.Join(lost.Dir, "shared/shop/uploads/video"), 64<<20) // more than all buffers on the way hold
+	save := exec.CommandContext(t.Context(), lab.Binary(t), "snapshot", "-data-dir", p.N.Dir, "save", "-shared", "-")
+	var said strings.Builder
+	save.Stderr = &said
+	out, err := save.StdoutPipe()
+	if err = errors.Join(err, save.Start()); err != nil {
+		t.Fatal(err)
+	}
+	defer time.AfterFunc(time.Minute, func() { _ = save.Process.Kill() }).Stop()
+	_, begun := io.CopyN(io.Discard, out, 1<<20)
+	lost.SignalAll(syscall.SIGSTOP)
+	_, ended := io.Copy(io.Discard, out)
+	if err := errors.Join(begun, ended, save.Wait()); save.ProcessState.ExitCode() != 1 || !strings.Contains(said.String(), "h2 is down") {
+		t.Errorf("a frozen server: %v\n%s", err, &said)
+	}
+	lost.Kill()
+
+	p.N.Must("set", "idle_timeout=1h")
+	if r := p.N.Run("snapshot", "restore", "-yes", file); r.Code != 1 || !strings.Contains(r.Err, "h2 does not get its shared files") {
+		t.Errorf("while h2 is down: exit %d\n%s", r.Code, r.Err)
+	}
+	p.N.Must("force-leave", "h2")
+	suite.AwaitOutput(t, p.N, "left", "members")
+	if r := p.N.Run("snapshot", "restore", "-yes", file); r.Code != 2 || !strings.Contains(r.Err, "no server may take the place of h2") {
+		t.Errorf("without a server in the zone: exit %d\n%s", r.Code, r.Err)
+	}
+	l.Host(3).Start("-join", p.N.IP+":7946", "-zone", "data")
+	p.N.Voters(30*time.Second, 2, 1)
+	project.ExpectText(t, p.N.Must("snapshot", "restore", "-yes", file), "h3 takes the place of the server h2")
+	p.ExpectAnswer(3000, "/uploads", "[photo]")
+	p.N.Must("snapshot", "restore", "-yes", file)
+	p.ExpectAnswer(3000, "/uploads", "[photo]")
+}
+
 // peakMemory is the most memory that a process has had, in MB.
 func peakMemory(t *testing.T, pid int) int {
 	t.Helper()
