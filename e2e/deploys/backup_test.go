@@ -121,6 +121,9 @@ func TestPinnedAppReturnsOnANewServer(t *testing.T) {
 	if r := p.N.Run("snapshot", "restore", "-yes", file); r.Code != 2 || !strings.Contains(r.Err, "no server may take the place of h2") {
 		t.Errorf("without a server in the zone: exit %d\n%s", r.Code, r.Err)
 	}
+	p.N.Kill() // it forgets the servers that have left
+	p.N.Restart()
+	p.N.Voters(30*time.Second, 1, 1)
 	l.Host(3).Start("-join", p.N.IP+":7946", "-zone", "data")
 	p.N.Voters(30*time.Second, 2, 1)
 	project.ExpectText(t, p.N.Must("snapshot", "restore", "-yes", file), "h3 takes the place of the server h2")

@@ -189,7 +189,8 @@ func (p *placer) hosts(app spec.App, busy map[string]int, all map[string]api.Loc
 		}
 	}
 	for name := range app.Placed {
-		if _, known := members[name]; !known && !p.over(app, name) {
+		named := len(app.Placement.Nodes) == 0 || slices.Contains(app.Placement.Nodes, name)
+		if _, known := members[name]; !known && named && !p.over(app, name) {
 			out = append(out, reconcile.Host{Name: name, Away: true})
 		}
 	}
