@@ -146,7 +146,8 @@ func AsAPI(err error) error {
 	case errors.Is(err, fsm.ErrExists):
 		return api.Errorf(api.CodeConflict, "", "an app of that name exists already")
 	case errors.Is(err, fsm.ErrRollout):
-		return api.Errorf(api.CodeConflict, "wait for its end, or take it back with: meshnode rollback", "another release of the app is still being rolled out")
+		return api.Errorf(api.CodeConflict, "wait for its end, or take it back with: meshnode rollback",
+			"%sanother release is still being rolled out", strings.TrimSuffix(err.Error(), fsm.ErrRollout.Error()))
 	case errors.Is(err, fsm.ErrNotFound):
 		return api.Errorf(api.CodeNotFound, "", "there is no such app")
 	case errors.Is(err, fsm.ErrInvalid), errors.Is(err, fsm.ErrTooLarge), errors.Is(err, fsm.ErrTooMany):

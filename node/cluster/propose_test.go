@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"meshnode/store/fsm"
 )
 
 // TestLostQuorum counts voters: those that gossip has given up are lost, those that it has not heard of are not.
@@ -34,5 +37,12 @@ func TestRefusalWithoutALeader(t *testing.T) {
 		if e := c.v.refusal(); !strings.HasSuffix(e.Message, ": "+c.what) || !strings.HasPrefix(e.Remedy, c.remedy) {
 			t.Errorf("%+v: %s; %s", c.v, e.Message, e.Remedy)
 		}
+	}
+}
+
+func TestRefusalDuringARolloutNamesTheApp(t *testing.T) {
+	err := AsAPI(fmt.Errorf("app web: %w", fsm.ErrRollout))
+	if !strings.HasPrefix(err.Error(), "app web: another release is still being rolled out") {
+		t.Error(err)
 	}
 }
