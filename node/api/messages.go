@@ -1,6 +1,11 @@
 package api
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"meshnode/store/spec"
+)
 
 // Status is the answer to "how is the cluster": the shape scripts read from status -json.
 type Status struct {
@@ -117,6 +122,26 @@ type Change struct {
 	Deployment uint64 `json:"deployment,omitempty"`
 	// AwaitsFiles is set where a restored app is stopped, because no server has its files.
 	AwaitsFiles bool `json:"awaits_files,omitempty"`
+	// Goal is the app's goal after the change.
+	Goal string `json:"goal,omitempty"`
+}
+
+// Goals are what the configuration wants of an app. A node of an older release names none.
+const (
+	GoalStarted = "started"
+	GoalStopped = "stopped"
+	GoalDeleted = "deleted"
+)
+
+// GoalOf returns the goal of an app; the zero app is a deleted one.
+func GoalOf(app spec.App) string {
+	switch {
+	case app.Name == "":
+		return GoalDeleted
+	case app.Stopped:
+		return GoalStopped
+	}
+	return GoalStarted
 }
 
 // WorkerReady is the Status of a worker that is given connections.
@@ -138,6 +163,16 @@ type Progress struct {
 	Nodes   []NodeProgress `json:"nodes"`             // sorted by node
 	Refused *Refusal       `json:"refused,omitempty"` // the release was refused everywhere; nil = it was not
 	Held    bool           `json:"held,omitempty"`    // some nodes are done, and the others wait until the release is promoted
+	Goal    string         `json:"goal,omitempty"`    // what the configuration wants of the app now: `started`, `stopped` or `deleted`
+	Since   uint64         `json:"since,omitempty"`   // configuration index at which the goal held
+}
+
+// Contradicts reports whether the app has another goal than this one. A goal that is not named contradicts none.
+func (p Progress) Contradicts(goal string) bool { return goal != "" && p.Goal != "" && p.Goal != goal }
+
+// LacksWorkers reports whether a node has failed to run the app.
+func (p Progress) LacksWorkers() bool {
+	return slices.ContainsFunc(p.Nodes, func(n NodeProgress) bool { return n.State == StateFailed })
 }
 
 // NodeProgress is one node's part of a change.

@@ -70,6 +70,9 @@ func Watch[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in
 			if err != nil && ctx.Err() != nil || !yield(answer, err) {
 				return
 			}
+			if err != nil && CodeOf(err) == "" {
+				c.Close() // the other connections lead to the same server, and a new one may reach another
+			}
 			if tag = next; tag != "" {
 				continue
 			}

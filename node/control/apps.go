@@ -56,7 +56,7 @@ func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (
 		var index uint64
 		if index, err = c.cluster.Propose(ctx, fsm.Command{Put: &put}); err == nil {
 			changed := c.changed(name, index)
-			changed.Alone = fresh && !app.Stopped && !put.Serves
+			changed.Alone, changed.Goal = fresh && !app.Stopped && !put.Serves, api.GoalOf(app)
 			return changed, nil
 		}
 		if api.CodeOf(err) != api.CodeConflict {
@@ -67,7 +67,8 @@ func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (
 }
 
 func (c *apps) changed(name string, index uint64) api.Change {
-	return api.Change{App: name, Index: index, Release: c.cluster.State().Apps.Named(name).Release}
+	app := c.cluster.State().Apps.Named(name)
+	return api.Change{App: name, Index: index, Release: app.Release, Goal: api.GoalOf(app)}
 }
 
 // start creates or replaces an app.
@@ -121,7 +122,7 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 		return api.Change{}, err
 	}
 	changed := c.changed(app.Name, index)
-	changed.Alone, changed.AwaitsFiles = begins && !app.Stopped && !put.Serves, waits
+	changed.Alone, changed.AwaitsFiles, changed.Goal = begins && !app.Stopped && !put.Serves, waits, api.GoalOf(app)
 	return changed, nil
 }
 
@@ -230,7 +231,7 @@ func (c *apps) delete(ctx context.Context, r api.Request, _ api.None) (api.Chang
 	if err != nil {
 		return api.Change{}, err
 	}
-	return api.Change{App: name, Index: index}, nil
+	return api.Change{App: name, Index: index, Goal: api.GoalDeleted}, nil
 }
 
 // scale sets the number of workers, per node or in the whole cluster.

@@ -75,6 +75,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 		if !answered {
 			s = api.MemberStatus{Cores: m.Cores, Zone: m.Zone, Tags: m.Tags, Version: m.Version, AppliedIndex: loads[name].AppliedIndex,
 				ForwardedIn: loads[name].ForwardedIn, ForwardedOut: loads[name].ForwardedOut}
+			s.Drained = state.IsDrained(name)
 		}
 		s.Node, s.Addr, s.Status, s.Role = name, m.Addr, string(m.Status), roles[m.ID]
 		s.Trusted = join.Trusted(state, m.ID, s.Trusted)
@@ -302,6 +303,7 @@ func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatu
 	if !wanted {
 		since = state.Index
 	}
+	out.Goal, out.Since = api.GoalOf(a), since
 	rolling := release != 0 && a.Release == release && a.Rollout.Open()
 	if past, ok := state.Past(app, release); ok && a.Release != release {
 		out.Refused = refusalOf(past, a.Release)
