@@ -162,7 +162,7 @@ func (ch fileChange) do(ctx context.Context, client *api.Client, old, app spec.A
 	case same && ch.renew && !app.Stopped && !app.Job(): // a job has the new files at its next time
 		return client.Reload(ctx, app.Name, ch.order)
 	case same && app.Stopped == old.Stopped:
-		return api.Change{App: app.Name, Release: old.Release}, errUnchanged
+		return api.Change{App: app.Name, Release: old.Release, Goal: api.GoalOf(old)}, errUnchanged
 	}
 	renews := known && ch.renews(old, app)
 	if ch.order == spec.OrderStopFirst && app.Order == spec.OrderStartFirst && !renews {

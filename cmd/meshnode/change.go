@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,13 +30,14 @@ const (
 
 // outcome is what came out of a change of one app: the shape scripts read.
 type outcome struct {
-	App     string             `json:"app"`
-	Index   uint64             `json:"index"`
-	Release uint64             `json:"release"`
-	Outcome string             `json:"outcome"`
-	Error   string             `json:"error"`
-	Nodes   []api.NodeProgress `json:"nodes"`
-	Refused *api.Refusal       `json:"refused,omitempty"`
+	App      string             `json:"app"`
+	Index    uint64             `json:"index"`
+	Release  uint64             `json:"release"`
+	Outcome  string             `json:"outcome"`
+	Error    string             `json:"error"`
+	Nodes    []api.NodeProgress `json:"nodes"`
+	Refused  *api.Refusal       `json:"refused,omitempty"`
+	stepOver bool               // a step has run, and the nodes were not asked about it
 }
 
 func (o outcome) exitCode() int {
@@ -59,12 +61,12 @@ type changeFlags struct {
 	*target
 	detach   bool
 	wait     time.Duration
-	settle   time.Duration // settle is how long workers stay up before a change has worked; see steady.
-	parallel int           // parallel is how many apps of a file change at a time.
+	settle   settleTime // see steady
+	parallel int        // parallel is how many apps of a file change at a time.
 }
 
 func declareChange(fs *flag.FlagSet) *changeFlags {
-	f := &changeFlags{target: declareTarget(fs), wait: 10 * time.Minute, settle: steadyTime, parallel: defaultParallel}
+	f := &changeFlags{target: declareTarget(fs), wait: 10 * time.Minute, settle: settleTime{length: steadyTime}, parallel: defaultParallel}
 	fs.BoolVar(&f.detach, "detach", false, "do not wait until it is done")
 	fs.Var(timeFlag{&f.wait}, "wait", "`time` how long to wait at most (default 10m)")
 	return f
@@ -74,9 +76,10 @@ func declareChange(fs *flag.FlagSet) *changeFlags {
 func declareStarting(fs *flag.FlagSet) *changeFlags {
 	f := declareChange(fs)
 	fs.Func("settle", "`time` how long workers must stay up where none ran before (default 4s, 0 for not at all)", func(word string) (err error) {
-		if f.settle, err = time.ParseDuration(word); err != nil || f.settle < 0 {
+		if f.settle.length, err = time.ParseDuration(word); err != nil || f.settle.length < 0 {
 			return fmt.Errorf("%q is no time; give one with its unit, like 10s, or 0", word)
 		}
+		f.settle.given = true
 		return nil
 	})
 	fs.Func("parallel", "`n` how many apps of a file change at a time (default 10)", func(word string) (err error) {
@@ -116,6 +119,8 @@ func (ch change) result(o outcome) string {
 	switch {
 	case o.Outcome == outcomeOpen:
 		return o.App + ": the change is on its way; look with: meshnode describe " + api.Word(o.App)
+	case o.stepOver:
+		return fmt.Sprintf("%s: release %d has run", o.App, o.Release)
 	case o.Outcome == outcomeHeld:
 		return heldText(o)
 	case o.Outcome == outcomeUnchanged && ch.same != "":
@@ -128,12 +133,12 @@ func (ch change) result(o outcome) string {
 
 // await waits for the end of one app's change, to which the node has answered with changed and err.
 func (r *report) await(ctx context.Context, name string, changed api.Change, err error) (outcome, error) {
-	f, c, client := r.changeFlags, r.console, r.client
+	r.goals[name] = cmp.Or(changed.Goal, r.goals[name])
 	o := outcome{App: name, Outcome: outcomeFailed}
 	switch {
 	case errors.Is(err, errUnchanged):
 		o.Outcome, o.Release = outcomeUnchanged, changed.Release
-		return f.unchanged(ctx, c, client, o)
+		return r.unchanged(ctx, o)
 	case err != nil && ctx.Err() != nil:
 		return o, fmt.Errorf("%s: interrupted, and it is not known whether the change was made; look with: meshnode describe %s", name, api.Word(name))
 	case err != nil && exitCode(err) == exitRefused:
@@ -143,45 +148,38 @@ func (r *report) await(ctx context.Context, name string, changed api.Change, err
 		return o, err
 	}
 	o.Index, o.Release = changed.Index, changed.Release
-	if f.detach {
+	if r.detach {
 		o.Outcome = outcomeOpen
 		return o, nil
 	}
-	o, err = r.newWaiter().wait(ctx, o)
-	if err == nil && changed.Alone {
-		o, err = f.steady(ctx, client, o)
+	w := r.newWaiter()
+	if o, err = w.finish(ctx, o); err == nil && changed.Alone {
+		o, err = w.steady(ctx, o)
 	}
 	if err == nil {
-		err = unreachable(ctx, c, client, &o, !r.change.any)
+		err = unreachable(ctx, r.console, r.client, &o, !r.change.any)
 	}
 	return o, err
 }
 
 // unchanged is the outcome of a verb that found nothing to change. An app that does not run is a failure all the same: a deploy that is repeated must not succeed
 // because the first one has failed.
-func (f *changeFlags) unchanged(ctx context.Context, c *console, client *api.Client, o outcome) (outcome, error) {
-	if f.detach {
+func (r *report) unchanged(ctx context.Context, o outcome) (outcome, error) {
+	if r.detach {
 		return o, nil
 	}
-	p, err := client.Progress(ctx, o.App, o.Release)
+	w, after := r.newWaiter(), o
+	p, err := r.client.Progress(ctx, o.App, o.Release) // without an answer it is not done
+	if after.Nodes, w.strict = p.Nodes, true; !p.Done && !p.Held || p.LacksWorkers() || p.Contradicts(r.goals[o.App]) {
+		after, err = w.finish(ctx, after)
+	}
+	if err == nil {
+		after, err = w.steady(ctx, after)
+	}
 	if err != nil {
-		return o, err
-	}
-	after := o
-	if after.Nodes = p.Nodes; !p.Done && !p.Held || lacksWorkers(p) {
-		if after, err = (&waiter{console: c, client: client, limit: f.wait}).wait(ctx, after); err != nil {
-			return after, err
-		}
-	}
-	if after, err = f.steady(ctx, client, after); err != nil {
 		return after, err
 	}
 	return o, nil
-}
-
-// lacksWorkers reports whether a node has failed to run an app.
-func lacksWorkers(p api.Progress) bool {
-	return slices.ContainsFunc(p.Nodes, func(n api.NodeProgress) bool { return n.State == api.StateFailed })
 }
 
 // changeNamed is the whole of a verb that changes the apps its arguments name. Of an app file, its apps are meant.

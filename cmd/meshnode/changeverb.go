@@ -115,7 +115,7 @@ func putEach(apps []spec.App, before api.Apps, r api.StartRequest) func(context.
 		old, known := before[name]
 		r.App, r.Replace = apps[slices.Index(namesOf(apps), name)], known
 		if known && old.SameSettings(r.App) {
-			return api.Change{App: name, Release: old.Release}, errUnchanged
+			return api.Change{App: name, Release: old.Release, Goal: api.GoalOf(old)}, errUnchanged
 		}
 		return put(ctx, client, old, r)
 	}

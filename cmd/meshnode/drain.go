@@ -50,22 +50,26 @@ type drained struct {
 }
 
 func (f *changeFlags) drain(ctx context.Context, c *console, client *api.Client, node string, undo bool) error {
-	if _, err := api.Ask(ctx, client, api.OpDrain, api.DrainRequest{Undo: undo}, node); err != nil {
-		return err
-	}
-	if !undo && !f.detach {
-		bounded, cancel := context.WithTimeout(ctx, f.wait)
-		defer cancel()
-		err := until(bounded, api.Watch(bounded, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {
-			return !slices.ContainsFunc(all, func(w api.WorkerStatus) bool { return w.Node == node })
+	changed, err := api.Ask(ctx, client, api.OpDrain, api.DrainRequest{Undo: undo}, node)
+	undone := false
+	if err == nil && !undo && !f.detach {
+		ctx, end := f.newReport(c, client, change{}).newWaiter().begin(ctx)
+		defer end()
+		err = until(ctx, api.Watch(ctx, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {
+			status, _ := client.Status(ctx) // without an answer nothing is known to be undone
+			undone = slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool {
+				return m.Node == node && !m.Drained && min(status.Index, m.AppliedIndex) >= changed.Index
+			})
+			return undone || !slices.ContainsFunc(all, func(w api.WorkerStatus) bool { return w.Node == node })
 		})
-		if errors.As(err, new(*leftError)) {
-			return fmt.Errorf("%w; the workers on %s end when their connections are done", err, node)
-		} else if err != nil {
-			return err
-		}
 	}
 	switch {
+	case errors.As(err, new(*leftError)):
+		return fmt.Errorf("%w; the workers on %s end when their connections are done", err, node)
+	case err != nil:
+		return err
+	case undone:
+		return fmt.Errorf("the drain of %s was undone meanwhile, and it gets workers again", node)
 	case f.json:
 		return c.printJSON(drained{Node: node, Drained: !undo})
 	case undo:
@@ -85,11 +89,7 @@ func confirmLoss(ctx context.Context, c *console, client *api.Client, node strin
 	if node == "" {
 		node = status.Node
 	}
-	names := make([]string, len(status.Apps))
-	for i, app := range status.Apps {
-		names[i] = app.App
-	}
-	apps, err := client.Apps(ctx, names)
+	apps, err := client.Apps(ctx, appNames(status))
 	losses := onlyOn(node, status, apps)
 	if err != nil {
 		losses = []string{fmt.Sprintf("it is not known which apps and data only %s has: %v", node, err)}

@@ -26,6 +26,11 @@ func (r *report) follow(ctx context.Context, d api.Deployment, names []string) {
 			if d = now; !r.detach {
 				view.show(d)
 			}
+			for _, item := range d.Apps {
+				if item.Live != nil { // promote and rollback name no goals: the first that is seen has to last
+					r.goals[item.App] = cmp.Or(r.goals[item.App], item.Live.Goal)
+				}
+			}
 			begun := slices.ContainsFunc(d.Apps, func(a api.DeploymentItem) bool { return a.Index != 0 })
 			return d.State != string(spec.Running) || r.detach && begun
 		})
@@ -55,6 +60,9 @@ func (r *report) outcomeOf(ctx context.Context, d api.Deployment, name string, l
 	o := outcome{App: name, Index: cmp.Or(item.Index, d.ID), Release: item.Release, Outcome: outcomeFailed}
 	why := strings.TrimPrefix(item.Node+": "+item.Why, ": ")
 	switch state := spec.Outcome(item.State); {
+	case lost != nil && item.Step && state == spec.Done:
+		o.Outcome, o.stepOver = outcomeDone, true
+		return o, nil
 	case lost != nil:
 		return o, givenUp(name, lost)
 	case !state.Final() && d.State == api.DeploymentHeld:
@@ -79,15 +87,13 @@ func (r *report) outcomeOf(ctx context.Context, d api.Deployment, name string, l
 	if p, err := r.client.Progress(ctx, name, item.Release); err == nil {
 		o.Nodes = p.Nodes
 	}
-	r.newWaiter().showTail(&api.Refusal{Node: item.Node, Tail: item.Tail})
+	r.showTail(&api.Refusal{Node: item.Node, Tail: item.Tail})
 	return o, fmt.Errorf("%s: does not run (%s); look with: meshnode logs %s", name, why, api.Word(name))
 }
 
 // confirmDone adds what the servers say now to an app that the leader has finished.
 func (r *report) confirmDone(ctx context.Context, o outcome) (outcome, error) {
-	w := r.newWaiter()
-	w.quiet = true
-	o, err := w.wait(ctx, o)
+	o, err := (&waiter{r: r, quiet: true}).finish(ctx, o)
 	if err == nil {
 		err = unreachable(ctx, r.console, r.client, &o, true)
 	}
@@ -96,9 +102,12 @@ func (r *report) confirmDone(ctx context.Context, o outcome) (outcome, error) {
 
 // confirmBack waits until the servers run an app's former version again.
 func (r *report) confirmBack(ctx context.Context, o outcome, item api.DeploymentItem, why string) (outcome, error) {
-	w := r.newWaiter()
-	w.quiet = true
-	o, err := w.wait(ctx, o)
+	delete(r.goals, o.App) // a new app goes back by being deleted
+	o, err := (&waiter{r: r, quiet: true}).watch(ctx, o)
+	if err != nil {
+		return o, err
+	}
+	o, err = judge(o)
 	switch undone := r.change.undoes && item.Why == api.TakenBack; {
 	case undone && o.Refused != nil:
 		o.Release, o.Refused = o.Refused.Kept, nil
@@ -107,7 +116,7 @@ func (r *report) confirmBack(ctx context.Context, o outcome, item api.Deployment
 		o.Outcome = outcomeUnchanged
 		return o, err
 	case o.Refused == nil:
-		w.showTail(&api.Refusal{Node: item.Node, Tail: item.Tail})
+		r.showTail(&api.Refusal{Node: item.Node, Tail: item.Tail})
 		o.Outcome, err = outcomeRolledBack, errors.New(o.App+": is as before the deployment ("+why+")")
 	}
 	if item.Step && item.Node == "" {

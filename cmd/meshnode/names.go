@@ -94,3 +94,11 @@ func oneNamed(ctx context.Context, client *api.Client, word string) (string, err
 	}
 	return found[0], nil
 }
+
+func appNames(status api.Status) []string {
+	all := make([]string, len(status.Apps))
+	for i, app := range status.Apps {
+		all[i] = app.App
+	}
+	return all
+}

@@ -19,7 +19,7 @@ type progressView struct {
 func (v *progressView) show(d api.Deployment) {
 	v.erase()
 	var t table
-	for _, item := range urgentFirstIf(len(d.Apps) > v.console.height-2, d.Apps) {
+	for _, item := range urgentFirstIf(len(d.Apps) > v.r.console.height-2, d.Apps) {
 		if item.Live != nil {
 			v.showFiles(*item.Live)
 		}
@@ -27,28 +27,28 @@ func (v *progressView) show(d api.Deployment) {
 			v.shown[key] = item.State
 			v.renew()
 			if !v.redraws && item.State == string(spec.Running) {
-				v.console.say("%s: %s", item.App, beginText(item))
+				v.r.console.say("%s: %s", item.App, beginText(item))
 			}
 		}
-		t.row("  "+item.App, progressText(item, v.console.width))
+		t.row("  "+item.App, progressText(item, v.r.console.width))
 	}
 	if !v.redraws {
 		return
 	}
 	var b strings.Builder
 	for line := range strings.Lines(screen.Text(t.String())) {
-		if v.drawn < max(v.console.height-2, 1) {
-			b.WriteString(shorten(strings.TrimSuffix(line, "\n"), v.console.width-1) + "\n")
+		if v.drawn < max(v.r.console.height-2, 1) {
+			b.WriteString(shorten(strings.TrimSuffix(line, "\n"), v.r.console.width-1) + "\n")
 			v.drawn++
 		}
 	}
-	_ = v.console.write(b.String()) // the result is printed there too, and tells if that fails
+	_ = v.r.console.write(b.String()) // the result is printed there too, and tells if that fails
 }
 
 // erase moves the cursor up to the first line of the table, and clears the screen from there.
 func (v *progressView) erase() {
 	if v.drawn > 0 {
-		_ = v.console.write(fmt.Sprintf("\r\x1b[%dA\x1b[J", v.drawn))
+		_ = v.r.console.write(fmt.Sprintf("\r\x1b[%dA\x1b[J", v.drawn))
 		v.drawn = 0
 	}
 }

@@ -212,10 +212,7 @@ func (f *deployFlags) started(c *console, p *project.Project, m project.Manifest
 // folder.
 func fromHere(ctx context.Context, c *console, client *api.Client, guess, script string) (string, error) {
 	status, err := client.Status(ctx)
-	var names []string
-	for _, a := range status.Apps {
-		names = append(names, a.App)
-	}
+	names := appNames(status)
 	if err != nil || slices.Contains(names, guess) {
 		return guess, err
 	}

@@ -50,9 +50,15 @@ func namesOf(apps []spec.App) []string {
 // neither a step nor a second app of a project depends on it.
 func (f *changeFlags) propose(ctx context.Context, c *console, client *api.Client, req api.DeployRequest, ch change) error {
 	r := f.newReport(c, client, ch)
-	req.Parallel, req.Settle = f.parallel, f.settle.Seconds()
+	req.Parallel, req.Settle = f.parallel, f.settle.length.Seconds()
 	if f.detach {
 		req.Settle = 0
+	} else if !f.settle.given {
+		r.grace = min(f.settle.length, f.wait)
+		req.Settle = r.grace.Seconds()
+	}
+	for _, app := range req.Apps {
+		r.goals[app.Name] = api.GoalOf(app)
 	}
 	all, parts := req.Apps, portions(req.Apps)
 	if len(parts) > 1 && req.Project != "" {

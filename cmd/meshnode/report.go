@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"meshnode/node/api"
 )
@@ -14,12 +15,14 @@ type report struct {
 	console  *console
 	client   *api.Client
 	change   change
+	goals    map[string]string // by app: what the command has asked for, as api.GoalOf names it
+	grace    time.Duration     // what a wait may take beyond -wait
 	outcomes []outcome
 	fatal    error // no further app is reported
 }
 
 func (f *changeFlags) newReport(c *console, client *api.Client, ch change) *report {
-	return &report{changeFlags: f, console: c, client: client, change: ch, outcomes: []outcome{}}
+	return &report{changeFlags: f, console: c, client: client, change: ch, goals: map[string]string{}, outcomes: []outcome{}}
 }
 
 // run changes apps one by one. It goes on after a failure: the operator wants to see all of it.
@@ -38,8 +41,8 @@ func (r *report) changeEach(ctx context.Context, names []string) {
 			continue
 		}
 		changed, err := r.change.do(ctx, r.client, name)
-		if err == nil && changed.Deployment != 0 {
-			r.follow(ctx, api.Deployment{ID: changed.Deployment}, nil)
+		if err == nil && changed.Deployment != 0 { // until the first answer, this is the only app that is known to be in it
+			r.follow(ctx, api.Deployment{ID: changed.Deployment, Apps: []api.DeploymentItem{{App: name}}}, nil)
 			continue
 		}
 		o, err := r.await(ctx, name, changed, err)
@@ -48,6 +51,9 @@ func (r *report) changeEach(ctx context.Context, names []string) {
 }
 
 func (r *report) add(ctx context.Context, o outcome, err error) {
+	if err != nil && o.exitCode() == exitDone {
+		o.Outcome = outcomeFailed
+	}
 	var dial *dialError
 	switch {
 	case r.fatal != nil:

@@ -109,7 +109,7 @@ func sayFormer(ctx context.Context, c *console, client *api.Client, changed api.
 	}
 	switch r := list[0]; {
 	case r.Deployed != nil:
-		c.say("%s: release %d has the files of %s", changed.App, r.Release, deployedText(*r.Deployed))
+		c.say("%s: release %d has the files of an earlier deploy (%s)", changed.App, r.Release, deployedText(*r.Deployed))
 	case r.Same != 0:
 		c.say("%s: release %d is as release %d was; files are not kept, and stay as they are on the servers", changed.App, r.Release, r.Same)
 	case len(r.Changed) == 0:

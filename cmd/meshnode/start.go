@@ -197,22 +197,16 @@ func (f *startFlags) known(ctx context.Context, client *api.Client, words []stri
 	if err != nil {
 		return nil, err
 	}
-	apps := map[string]bool{}
-	all := []string{}
-	for _, a := range status.Apps {
-		apps[a.App] = true
-		all = append(all, a.App)
-	}
+	all := appNames(status)
 	if words[0] == allApps {
 		return all, nil
 	}
 	words = spelled(status.Apps, words)
-	switch {
-	case !apps[words[0]] || f.replace:
+	if !slices.Contains(all, words[0]) || f.replace {
 		return nil, nil
 	}
 	for _, w := range words {
-		if !apps[w] {
+		if !slices.Contains(all, w) {
 			return nil, usagef("%q is no app, but %q is; start them one by one", w, words[0])
 		}
 	}
@@ -240,26 +234,33 @@ func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Cli
 		}
 		return usagef("%s does not fit: %s is there already; to change it: meshnode scale, or meshnode start -replace <script>", what, strings.Join(apps, ", "))
 	}
-	var stopped []string
-	for _, name := range apps {
-		d, err := client.Describe(ctx, name)
-		switch {
-		case err != nil:
-			return err
-		case d.App.Stopped:
-			stopped = append(stopped, name)
-		case f.json:
-			c.say("%s runs already", name)
-		default:
-			if err := c.print("%s runs already, %d of %s ready", name, d.Status.Ready, plural(d.Status.Workers, "worker")); err != nil {
-				return err
-			}
+	have, err := client.Apps(ctx, apps)
+	if err != nil {
+		return err
+	}
+	r := f.newReport(c, client, change{done: running, do: restartStopped})
+	r.changeEach(ctx, slices.DeleteFunc(slices.Clone(apps), func(name string) bool { return !have[name].Stopped }))
+	for _, name := range apps { // afterwards: an app may fail for lack of one that was stopped
+		if have[name].Stopped || r.fatal != nil || ctx.Err() != nil {
+			continue
+		}
+		if o, err := r.await(ctx, name, api.Change{Release: have[name].Release, Goal: api.GoalStarted}, errUnchanged); err != nil {
+			r.add(ctx, o, err)
+		} else {
+			r.fatal = r.sayRunning(ctx, name)
 		}
 	}
-	if len(stopped) == 0 && !f.json {
-		return nil
+	return r.end(ctx)
+}
+
+func (r *report) sayRunning(ctx context.Context, name string) error {
+	d, err := r.client.Describe(ctx, name)
+	if err == nil && r.json {
+		r.console.say("%s runs already", name)
+	} else if err == nil {
+		err = r.console.print("%s runs already, %d of %s ready", name, d.Status.Ready, plural(d.Status.Workers, "worker"))
 	}
-	return f.run(ctx, c, client, stopped, change{done: running, do: restartStopped})
+	return err
 }
 
 // restartStopped starts one stopped app, based on the version that was read.

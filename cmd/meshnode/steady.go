@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"meshnode/node/api"
@@ -13,36 +15,39 @@ import (
 // load a configuration, often end within seconds after they began to listen.
 const steadyTime = 4 * time.Second
 
+// settleTime is how long workers stay up before a change has worked.
+type settleTime struct {
+	length time.Duration
+	given  bool // it counts towards -wait, which the default does not
+}
+
 // steady waits until the youngest worker of an app has been up for a while. A worker that fails meanwhile is the outcome.
-func (f *changeFlags) steady(ctx context.Context, client *api.Client, o outcome) (outcome, error) {
-	workers, err := client.Workers(ctx, o.App)
-	rest := f.settle - youngest(workers)
-	if err != nil || rest <= 0 {
-		return o, nil //nolint:nilerr // the change is made, and its workers were ready
+func (w *waiter) steady(ctx context.Context, o outcome) (outcome, error) {
+	workers, err := w.r.client.Workers(ctx, o.App)
+	rest, left := w.r.settle.length-youngest(workers), w.r.wait
+	if err == nil && rest <= 0 {
+		return o, nil
 	}
-	before, err := client.Describe(ctx, o.App)
-	if err != nil {
-		return o, nil //nolint:nilerr // as above
+	if w.quiet, w.strict = true, true; w.r.settle.given {
+		left -= time.Since(w.began)
 	}
-	known, _ := failures(before, o.Release)
-	newFailure := func() error {
-		now, _ := client.Describe(ctx, o.App) // without an answer nothing is known to have failed
-		if count, why := failures(now, o.Release); count > known {
-			return fmt.Errorf("%s: its workers fail after they were ready (%s); look with: meshnode logs %s", o.App, why, api.Word(o.App))
-		}
-		return nil
-	}
-	settling, cancel := context.WithTimeout(ctx, min(rest, f.wait))
+	settling, cancel := context.WithTimeout(ctx, min(rest, left))
 	defer cancel()
-	for _, lost := range api.Watch(settling, client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App) {
-		if lost != nil || newFailure() != nil {
-			break
-		}
+	var fault error
+	err = until(settling, api.Watch(settling, w.r.client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App),
+		func(p api.Progress) bool {
+			fault = w.fault(ctx, o, p)
+			return fault != nil
+		})
+	switch {
+	case fault != nil:
+		return o, fault
+	case settling.Err() == nil || ctx.Err() != nil:
+		return o, givenUp(o.App, err)
+	case w.r.settle.given && rest > left:
+		return o, givenUp(o.App, w.late())
 	}
-	if err = newFailure(); err != nil {
-		o.Outcome = outcomeFailed
-	}
-	return o, err
+	return w.finish(ctx, o)
 }
 
 // youngest is for how long all workers have been up that are to stay.
@@ -61,15 +66,18 @@ func youngest(workers []api.WorkerStatus) time.Duration {
 	return up
 }
 
-// failures counts the workers of a release that have failed, and says how the last one did.
-func failures(d api.Description, release uint64) (count int, why string) {
-	for _, x := range d.Exits { // the latest first
-		if !x.Failed || x.Release != release {
-			continue
-		}
-		if count++; count == 1 {
-			why = x.Node + ": " + x.Reason
+// newFailure reports a worker of the release that has failed since the first call. Of a rollout the leader is the judge.
+func (w *waiter) newFailure(ctx context.Context, o outcome) error {
+	now, err := w.r.client.Describe(ctx, o.App)
+	if err != nil || now.App.Rollout.Open() && !now.App.Rollout.Held() {
+		return nil //nolint:nilerr // without an answer nothing is known to have failed
+	}
+	w.known = cmp.Or(w.known, &now)
+	for _, x := range now.Exits { // the latest first
+		if x.Failed && x.Release == o.Release && !slices.Contains(w.known.Exits, x) {
+			return fmt.Errorf("%s: its workers fail after they were ready (%s: %s); look with: meshnode logs %s",
+				o.App, x.Node, x.Reason, api.Word(o.App))
 		}
 	}
-	return count, why
+	return nil
 }

@@ -16,24 +16,22 @@ const patience = 10 * time.Second
 
 // waiter follows a change to its end and shows how it comes along.
 type waiter struct {
-	console  *console
-	client   *api.Client
-	limit    time.Duration
+	r        *report
+	began    time.Time
 	deadline *time.Timer
 	quiet    bool              // the progress has been shown already
-	any      bool              // see change
+	strict   bool              // a worker that fails ends the wait
+	known    *api.Description  // the app when strict was first heeded
 	shown    map[string]string // by node: the last line shown; and by node and line, so that workers that crash again and again say so once
 }
 
-func (r *report) newWaiter() *waiter {
-	return &waiter{console: r.console, client: r.client, limit: r.wait, any: r.change.any}
-}
+func (r *report) newWaiter() *waiter { return &waiter{r: r, began: time.Now()} }
 
 // begin returns a context that ends with the time limit. Even the shortest limit leaves time for one answer.
 func (w *waiter) begin(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	w.shown = map[string]string{}
-	w.deadline = time.AfterFunc(max(w.limit, w.console.poll), func() { cancel(&leftError{"not done after " + w.limit.String()}) })
+	w.deadline = time.AfterFunc(max(w.r.wait+w.r.grace, w.r.console.poll), func() { cancel(w.late()) })
 	return ctx, func() {
 		w.deadline.Stop()
 		cancel(nil)
@@ -41,18 +39,22 @@ func (w *waiter) begin(ctx context.Context) (context.Context, func()) {
 }
 
 // renew lets the time limit begin again: it holds for each app.
-func (w *waiter) renew() { w.deadline.Reset(max(w.limit, w.console.poll)) }
+func (w *waiter) renew() { w.deadline.Reset(max(w.r.wait+w.r.grace, w.r.console.poll)) }
+
+func (w *waiter) late() error { return &leftError{"not done after " + w.r.wait.String()} }
 
 // until reads a watch until an answer says that the change is over. Its error says why the command has given up.
 func until[T any](ctx context.Context, answers iter.Seq2[T, error], over func(T) bool) error {
-	answered := time.Now()
+	var failing time.Time // since when; a silent server takes long to fail once, and the next request may reach another
 	for answer, err := range answers {
 		switch {
 		case err == nil && over(answer):
 			return nil
 		case err == nil:
-			answered = time.Now()
-		case isFinal(err) || time.Since(answered) > patience:
+			failing = time.Time{}
+		case !isFinal(err) && failing.IsZero():
+			failing = time.Now()
+		case isFinal(err) || time.Since(failing) > patience:
 			return plainError(err)
 		}
 	}
@@ -75,32 +77,54 @@ func givenUp(app string, err error) error {
 	return fmt.Errorf("%s: the change is made, but how far it is cannot be told: %w", app, err)
 }
 
-// wait returns the outcome of the change that o names. The error says in words why it is not done.
-func (w *waiter) wait(ctx context.Context, o outcome) (outcome, error) {
-	release, held := o.Release, false
-	if w.any {
-		release = 0
+// finish returns the outcome of the change that o names. The error says in words why it is not done.
+func (w *waiter) finish(ctx context.Context, o outcome) (outcome, error) {
+	o, err := w.watch(ctx, o)
+	if err != nil || o.Outcome == outcomeHeld {
+		return o, err
+	}
+	return judge(o)
+}
+
+// watch waits until the nodes are done with a change, whatever has come out, or it is held.
+func (w *waiter) watch(ctx context.Context, o outcome) (outcome, error) {
+	query := api.ProgressQuery{Release: o.Release}
+	if w.r.change.any {
+		query.Release = 0
 	}
 	ctx, end := w.begin(ctx)
 	defer end()
-	err := until(ctx, api.Watch(ctx, w.client, api.OpProgress, api.ProgressQuery{Release: release}, o.App), func(p api.Progress) bool {
+	var fault error
+	o.Outcome = outcomeFailed
+	err := until(ctx, api.Watch(ctx, w.r.client, api.OpProgress, query, o.App), func(p api.Progress) bool {
+		if fault = w.fault(ctx, o, p); fault != nil || p.Contradicts(w.r.goals[o.App]) {
+			return fault != nil // or this server has not heard of the change yet
+		}
 		if !w.quiet {
 			w.show(p)
 			w.showFiles(p)
 		}
-		o.Nodes, o.Refused, held = p.Nodes, p.Refused, p.Held
+		if o.Nodes, o.Refused = p.Nodes, p.Refused; p.Held {
+			o.Outcome = outcomeHeld
+		}
 		return p.Held || p.Done
 	})
-	switch {
-	case err != nil:
-		o.Outcome = outcomeFailed
+	if err != nil {
 		return o, givenUp(o.App, err)
-	case held:
-		o.Outcome = outcomeHeld
-		return o, nil
 	}
-	w.showTail(o.Refused)
-	return judge(o)
+	w.r.showTail(o.Refused)
+	return o, fault
+}
+
+// fault says why waiting is of no use: another command has overtaken this one, or a worker has failed that had to stay up.
+func (w *waiter) fault(ctx context.Context, o outcome, p api.Progress) error {
+	if p.Contradicts(w.r.goals[o.App]) && p.Since >= o.Index {
+		return fmt.Errorf("%s: was %s meanwhile", o.App, strings.Replace(p.Goal, api.GoalStarted, "started again", 1))
+	}
+	if !w.strict || p.Done && p.LacksWorkers() { // judge tells of workers that do not get ready
+		return nil
+	}
+	return w.newFailure(ctx, o)
 }
 
 // isFinal reports whether asking again is of no use.
@@ -143,18 +167,16 @@ func (w *waiter) show(p api.Progress) {
 		}
 		if again := n.Node + "\n" + line; w.shown[again] == "" {
 			w.shown[n.Node], w.shown[again] = line, line
-			w.console.say("%s on %s: %s", p.App, n.Node, line)
+			w.r.console.say("%s on %s: %s", p.App, n.Node, line)
 		}
 	}
 }
 
 // showTail prints the last output of the worker that a release was refused for.
-func (w *waiter) showTail(r *api.Refusal) {
-	if r == nil || len(r.Tail) == 0 {
-		return
+func (r *report) showTail(of *api.Refusal) {
+	if of != nil && len(of.Tail) > 0 { // one write, so that the lines of other apps do not come between
+		r.console.say("the last lines of its worker on %s:\n  %s", of.Node, strings.Join(of.Tail, "\n  "))
 	}
-	// One write, so that the lines of other apps do not come between.
-	w.console.say("the last lines of its worker on %s:\n  %s", r.Node, strings.Join(r.Tail, "\n  "))
 }
 
 func progressLine(n api.NodeProgress) string {

@@ -15,16 +15,16 @@ func (w *waiter) showFiles(p api.Progress) {
 		}
 		if line := filesLine(*n.Files); line != "" && w.shown["files of "+n.Node] != line {
 			w.shown["files of "+n.Node] = line
-			w.console.say("%s on %s: %s", p.App, n.Node, line)
+			w.r.console.say("%s on %s: %s", p.App, n.Node, line)
 		}
 		if unfit := strings.Join(n.Files.Unfit, "; "); unfit != "" && w.shown["unfit"] != unfit {
 			w.shown["unfit"] = unfit
-			w.console.say("warning: modules of %s do not run on %s: %s. If the app needs them, install them on such a server, "+
+			w.r.console.say("warning: modules of %s do not run on %s: %s. If the app needs them, install them on such a server, "+
 				"or with -build 'npm ci'", p.App, n.Node, unfit)
 		}
 		if lost := strings.Join(n.Files.Lost, ", "); lost != "" && w.shown["lost"] == "" {
 			w.shown["lost"] = lost
-			w.console.say("warning: %s has written into its folder on %s, and the new release has none of it: "+
+			w.r.console.say("warning: %s has written into its folder on %s, and the new release has none of it: "+
 				"%s. To keep it, roll back and then list it in shared_paths; otherwise it moves to left/ in the data folder",
 				p.App, n.Node, lost)
 		}
