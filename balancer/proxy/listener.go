@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -35,10 +34,10 @@ type listener struct {
 	ending atomic.Bool
 	left   atomic.Bool   // a successor serves the backlog
 	done   chan struct{} // closed when accept has ended
-	once   sync.Once
-	home   atomic.Bool // its clients are for the app's workers here, as long as there are any
-	group  *group      // of the sockets on its address; nil for one that accepts in a worker's place
-	dry    time.Time   // since when connections were refused for want of a target, zero after one that was not; accept's
+	passed atomic.Bool   // it goes on in the next process, and LetGo waits for the client that it has accepted
+	home   atomic.Bool   // its clients are for the app's workers here, as long as there are any
+	group  *group        // of the sockets on its address; nil for one that accepts in a worker's place
+	dry    time.Time     // since when connections were refused for want of a target, zero after one that was not; accept's
 	loopAccept
 }
 
@@ -227,7 +226,7 @@ func (l *listener) place(c *conn) {
 		c.came, c.until = l.dry, l.dry.Add(patience)
 	}
 	switch {
-	case c.placeUntilHalt(l.halt):
+	case c.placeUntilHalt(l.halt, &l.passed):
 		l.dry = time.Time{}
 	case l.dry.IsZero():
 		l.dry = c.came
@@ -271,11 +270,10 @@ func (l *listener) accept4() (fd int, client netip.AddrPort, err error) {
 
 // stop ends accepting: first what waits in the backlog is served, then the socket is closed.
 func (l *listener) stop() {
-	l.once.Do(func() {
-		l.ending.Store(true)
+	if l.ending.CompareAndSwap(false, true) {
 		close(l.halt)
 		_ = l.file.SetReadDeadline(time.Unix(1, 0))
-	})
+	}
 }
 
 // leave ends accepting at once: somebody else serves what waits.

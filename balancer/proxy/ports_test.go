@@ -1,6 +1,9 @@
 package proxy
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // An app is stopped while clients wait for a worker, and is started again at once.
 func TestPortIsFreeAfterUnlistenWhileClientsWait(t *testing.T) {
@@ -16,4 +19,28 @@ func TestPortIsFreeAfterUnlistenWhileClientsWait(t *testing.T) {
 	if got := ask(t, first, "x") + " " + ask(t, second, "y"); got != "w1:x w1:y" {
 		t.Errorf("the waiting clients got %q", got)
 	}
+}
+
+// The successor cannot get a client that has left the backlog, and this process ends when LetGo has returned and nothing crosses it.
+func TestLetGoWaitsForAnAcceptedClient(t *testing.T) {
+	b := newBench(t)
+	n := b.node("a", Options{})
+	client, l := n.connect(), n.srv.listener(app, key)
+	n.await("the client is accepted", func() bool { return n.srv.Stats().Accepted > 0 })
+	returned := make(chan struct{})
+	go func() {
+		n.srv.LetGo()
+		close(returned)
+	}()
+	<-l.halt
+	select {
+	case <-returned:
+		t.Error("LetGo has returned while a client waits for a worker")
+	case <-time.After(100 * time.Millisecond): // nothing is to happen
+	}
+	n.workers(b.passing("w1", accepts, saying("w1")))
+	if got := ask(t, client, "x"); got != "w1:x" {
+		t.Errorf("got %q", got)
+	}
+	<-returned
 }
