@@ -35,10 +35,10 @@ func (r *routes) shut() {
 // drainLook is how often it is looked whether a worker that leaves accepts nothing by itself any more.
 const drainLook = 20 * time.Millisecond
 
-// Recover implements supervisor.Router. It does not wait for the worker's own report, which may come after Drained has looked.
-func (r *routes) Recover(w supervisor.Worker, ports []uint16) {
-	if err := r.Proxy.Recover(w.App, w.ID, w.PID, false, ports...); err != nil {
-		r.log.Warn("a draining worker may end before its connections", "worker", w.ID, "err", err)
+// countConnections makes Drained wait for the connections of an adopted worker. Its own report may come after Drained has looked.
+func countConnections(p *Plane, w supervisor.Worker, ports []uint16) {
+	if err := p.Proxy.Recover(w.App, w.ID, w.PID, false, ports...); err != nil {
+		p.log.Warn("a draining worker may end before its connections", "worker", w.ID, "err", err)
 	}
 }
 

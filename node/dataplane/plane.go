@@ -111,7 +111,8 @@ func Open(o Options) (*Plane, error) {
 	p.learner.listens = p.routes.listened
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: o.Folder, Node: p.cluster.Node, NodeID: p.cluster.ID, Preload: preload, Keeper: o.Keeper, Cgroups: true,
 		Router: p.routes, Tie: p.tie, Clients: p.clientsOf, Owner: p.routes.owner,
-		Hooks:   supervisor.Hooks{OnLoad: p.routes.load, OnExit: o.OnExit, Files: o.Files},
+		Hooks: supervisor.Hooks{OnLoad: p.routes.load, OnExit: o.OnExit, Files: o.Files,
+			OnDraining: func(w supervisor.Worker, ports []uint16) { countConnections(p, w, ports) }},
 		Service: serviceHooks(p.routes), Logger: p.log, Metrics: o.Metrics})
 	if k := procfs.KillOrphans(p.cluster.ID, p.Supervisor.Adopt(kept)); k > 0 {
 		p.log.Warn("ended processes that a former run of this node left behind", "count", k)

@@ -97,8 +97,6 @@ func (r *router) now(string) []string {
 func (r *router) Route(w Worker)   { r.note("route", w) }
 func (r *router) Unroute(w Worker) { r.note("unroute", w) }
 func (r *router) Ended(w Worker)   { r.note("ended", w) }
-func (r *router) Recover(Worker, []uint16) {}
-
 func (r *router) Drained(ctx context.Context, w Worker) error {
 	r.note("drain", w)
 	if r.hold == nil {

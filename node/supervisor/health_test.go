@@ -7,7 +7,8 @@ import (
 
 // Each letter is a check that passes (p) or fails (f). Only checks in a row count.
 func TestHealthCountsChecksInARow(t *testing.T) {
-	for checks, wantIll := range map[string]bool{"ff": false, "fff": true, "ffpffpff": false, "fffp": true, "fffpp": false, "fffpfp": true} {
+	cases := map[string]bool{"ff": false, "fff": true, "ffpffpff": false, "fffp": true, "fffpp": false, "fffpfp": true}
+	for checks, wantIll := range cases {
 		var h health
 		for _, check := range checks {
 			var err error

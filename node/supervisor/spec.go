@@ -204,8 +204,6 @@ type Router interface {
 	Route(w Worker)
 	// Unroute takes the worker out: from its return on, it is given no new connection.
 	Unroute(w Worker)
-	// Recover counts the connections on these ports of an adopted worker that is not routed again, so that Drained waits for them.
-	Recover(w Worker, ports []uint16)
 	// Drained blocks until the worker has no open connection, or the context ends (then it returns the context's error).
 	Drained(ctx context.Context, w Worker) error
 	// Ended says that the worker's process is gone, and with it every connection it had.

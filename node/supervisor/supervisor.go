@@ -41,6 +41,9 @@ type Options struct {
 
 // Hooks are told what workers do.
 type Hooks struct {
+	// OnDraining is told of an adopted worker that was draining, and of its clients' ports. Router.Drained follows. It may be nil.
+	OnDraining func(w Worker, ports []uint16)
+
 	OnLoad func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. It may be nil.
 	OnExit func(Exit)                 // OnExit is told of every end of a worker's process; it must not block. It may be nil.
 	Files  FileKeeper                 // Files may be nil.
