@@ -11,6 +11,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/reconcile"
+	"meshnode/node/supervisor/output"
 )
 
 func drainVerb() verb {
@@ -127,14 +128,19 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 			losses = append(losses, fmt.Sprintf("%s stops, because no other server may run it", name))
 		}
 	}
+	others := m.SharedFolders // of apps that have moved, or were deleted
 	for _, project := range slices.Sorted(maps.Keys(paths)) {
 		if all := slices.Compact(slices.Sorted(slices.Values(paths[project]))); len(all) > 0 {
+			others = slices.DeleteFunc(others, func(folder string) bool { return folder == output.FolderName(project) })
 			loss := fmt.Sprintf("only %s has what %s has written there to %s", node, project, strings.Join(all, ", "))
 			if m.Status == "alive" {
 				loss += "; meshnode snapshot save -shared keeps a copy"
 			}
 			losses = append(losses, loss)
 		}
+	}
+	for _, folder := range others {
+		losses = append(losses, fmt.Sprintf("only %s has the files in its shared/%s, from an earlier deploy", node, folder))
 	}
 	return losses
 }

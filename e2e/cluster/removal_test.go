@@ -61,6 +61,8 @@ func TestDrainAndLeave(t *testing.T) {
 	awaitWorkers(t, nodes[0], "bot@h3 db@h2 shop@h1 shop@h2 shop@h3")
 
 	project.ExpectText(t, nodes[1].Must("leave"), "db is pinned to h2", "only h2 has what shop has written there to uploads")
+	nodes[0].Must("delete", "shop")
+	project.ExpectText(t, nodes[2].Must("leave"), "only h3 has the files in its shared/shop")
 }
 
 // The first change is made before the other servers exist, and the second one a moment before its server dies.

@@ -48,6 +48,8 @@ type Standing struct {
 	Trusted   *Trusted `json:"trusted,omitempty"`    // missing with -insecure, and of a server that cannot say
 	NoWorkers bool     `json:"no_workers,omitempty"` // it runs none
 	Drained   bool     `json:"drained,omitempty"`    // meshnode drain has taken its workers away
+	// SharedFolders are the projects of which it has shared files on its disk.
+	SharedFolders []string `json:"shared_folders,omitempty"`
 }
 
 // Trusted says since when a server has the cluster key, and how it got it: "key" (it was given to it), "code" or "token".

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"meshnode/node/api"
 	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
+	prints "meshnode/node/supervisor/output"
 	"meshnode/node/workers"
 	"meshnode/store/spec"
 )
@@ -53,10 +55,14 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 			out.Progress[name] = c.progress(spec.App{Name: name, Stopped: true}, slots)
 		}
 	}
+	sharedFolders := sync.OnceValue(c.o.Workers.Files.SharedFolders)
 	for _, name := range scope.Apps {
-		if !state.Apps.Has(name) && c.o.Workers.Files.HasSharedFiles(name) {
+		if !state.Apps.Has(name) && slices.Contains(sharedFolders(), prints.FolderName(name)) {
 			out.SharedFolders = append(out.SharedFolders, name)
 		}
+	}
+	if !scope.Limited && !scope.Brief {
+		out.Member.SharedFolders = sharedFolders()
 	}
 	out.Addresses = c.o.Addresses()
 	if !scope.Brief {

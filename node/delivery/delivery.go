@@ -193,9 +193,19 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 	return &out
 }
 
-// HasSharedFiles reports whether this server keeps shared files under the name of a project.
-func (d *Delivery) HasSharedFiles(project string) bool {
-	folder, err := rights.OpenFolder(d.shared(spec.App{Care: spec.Care{Bundle: spec.Bundle{Project: project}}}), 0)
+// SharedFolders names the folders of projects in which this server keeps shared files.
+func (d *Delivery) SharedFolders() (names []string) {
+	all, _ := filepath.Glob(filepath.Join(d.o.Folder, sharedFolder, "*"))
+	for _, path := range all {
+		if hasEntries(path) {
+			names = append(names, filepath.Base(path))
+		}
+	}
+	return names
+}
+
+func hasEntries(path string) bool {
+	folder, err := rights.OpenFolder(path, 0)
 	if err != nil {
 		return false
 	}

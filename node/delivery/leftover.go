@@ -34,6 +34,7 @@ type leftovers struct {
 	mu         sync.Mutex // mu guards what the operator is told.
 	superseded []string
 	bytes      int64
+	hasShared  bool // there are versions of shared paths, perhaps from before the node's start
 }
 
 // keepLeft moves a file or folder to leftFolder under a name that is free, and returns that.
@@ -104,7 +105,7 @@ func (l *leftovers) leave(f supervisor.Files) error {
 
 // moveOut moves a file or folder of an app, but not through a link of the app's user.
 func moveOut(from, to string) error {
-	return withPlace(filepath.Dir(from), filepath.Base(from), to, func(s *place) error { return s.in.Move(s.name, s.keeps, s.kept) })
+	return openPlace(filepath.Dir(from), filepath.Base(from), to, func(s *place) error { return s.in.Move(s.name, s.keeps, s.kept) })
 }
 
 // clearLeft removes the older of what was left that exceeds keptBytes, but only after status has warned. The newest always stays.
@@ -121,8 +122,11 @@ func (l *leftovers) clearLeft() {
 	warned := l.bytes > leftWarning
 	l.mu.Unlock()
 	var sum int64
-	for _, dir := range slices.DeleteFunc(dirs, func(dir string) bool { return strings.Contains(filepath.Base(dir), supersededSuffix) }) {
-		if size := sizeOf(dir); !warned || sum == 0 || sum+size <= keptBytes {
+	hasShared := false
+	for _, dir := range dirs {
+		if size := sizeOf(dir); strings.Contains(filepath.Base(dir), supersededSuffix) {
+			hasShared = hasShared || size > 0
+		} else if !warned || sum == 0 || sum+size <= keptBytes {
 			sum += size
 		} else {
 			l.d.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
@@ -131,7 +135,7 @@ func (l *leftovers) clearLeft() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bytes = sum
+	l.bytes, l.hasShared = sum, hasShared
 }
 
 func sizeOf(dir string) (bytes int64) {
@@ -156,6 +160,11 @@ func (l *leftovers) warnings() (out []api.Warning) {
 		out = append(out,
 			api.Warning{What: fmt.Sprintf("a shared path on %s had two versions; the one that gave way is %s", l.d.o.Cluster.Node, path),
 				Remedy: "take from it what you need, and remove it"})
+	}
+	if l.hasShared && len(l.superseded) == 0 {
+		out = append(out, api.Warning{What: fmt.Sprintf("versions of shared paths that gave way are kept on %s, in %s", l.d.o.Cluster.Node,
+			filepath.Join(l.d.o.Folder, leftFolder, "*", "*"+supersededSuffix+"*")),
+			Remedy: "take from them what you need, and remove them"})
 	}
 	if l.bytes > leftWarning {
 		out = append(out,

@@ -19,7 +19,8 @@ func TestLimitOfLeftFilesSparesSharedData(t *testing.T) {
 	for i, size := range []int64{1, keptBytes, 1} { // the oldest first; they take no room
 		file := filepath.Join(d.o.Folder, leftFolder, "shop", string(rune('a'+i)), "log")
 		write(t, file, "")
-		if err := errors.Join(os.Truncate(file, size), os.Chtimes(filepath.Dir(file), time.Time{}, time.Now().AddDate(1, 0, i))); err != nil {
+		made := time.Now().AddDate(1, 0, i)
+		if err := errors.Join(os.Truncate(file, size), os.Chtimes(filepath.Dir(file), time.Time{}, made)); err != nil {
 			t.Fatal(err)
 		}
 		files = append(files, file)
@@ -31,4 +32,8 @@ func TestLimitOfLeftFilesSparesSharedData(t *testing.T) {
 		t.Errorf("only the large file should be gone: %v %v %v", exists(files[0]), exists(files[1]), exists(files[2]))
 	}
 	expectSetAside(t, d, "1.jpg", "picture")
+	restarted := &leftovers{d: d}
+	if restarted.clearLeft(); len(restarted.warnings()) != 1 {
+		t.Errorf("after a restart the warnings are %v", restarted.warnings())
+	}
 }

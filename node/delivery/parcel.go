@@ -148,7 +148,7 @@ func (p *parcel) linkExisting(dir string, owner, group int) error {
 		inside, err := resolved(dir, name)
 		if home := filepath.Join(p.d.shared(p.app), name); err == nil && exists(home) {
 			err = errors.Join(makeFolders(dir, filepath.Dir(inside), owner, group),
-				withPlace(dir, inside, home, func(s *place) error { return s.link(func(string) error { return nil }) }))
+				openPlace(dir, inside, home, func(s *place) error { return s.link(func(string) error { return nil }) }))
 		}
 		if err != nil {
 			return err

@@ -22,9 +22,20 @@ type place struct {
 	stays string // the whole path of the home
 }
 
-// withPlace opens a path of dir and its home for one operation. Both parent folders must exist. It refuses where a link of
-// the app's user leads to them: that may be a folder which is not the user's.
+// withPlace is openPlace for an operation that may change the home. The caller holds the lock of the hand-overs, because a move that is
+// under way looks like one that a crash has interrupted.
 func withPlace(dir, inside, home string, do func(*place) error) error {
+	return openPlace(dir, inside, home, func(s *place) error {
+		if err := s.undoHalfMove(); err != nil {
+			return err
+		}
+		return do(s)
+	})
+}
+
+// openPlace opens a path of dir and its home for one operation. Both parent folders must exist. It refuses where a link of
+// the app's user leads to them: that may be a folder which is not the user's.
+func openPlace(dir, inside, home string, do func(*place) error) error {
 	in, err := rights.OpenFolder(filepath.Dir(filepath.Join(dir, inside)), 0)
 	if err != nil {
 		return err
@@ -38,11 +49,7 @@ func withPlace(dir, inside, home string, do func(*place) error) error {
 	if !in.Trusted() || !keeps.Trusted() {
 		return &fs.PathError{Op: "share", Path: home, Err: fs.ErrPermission}
 	}
-	s := &place{in: in, name: filepath.Base(inside), keeps: keeps, kept: filepath.Base(home), stays: home}
-	if err := s.undoHalfMove(); err != nil {
-		return err
-	}
-	return do(s)
+	return do(&place{in: in, name: filepath.Base(inside), keeps: keeps, kept: filepath.Base(home), stays: home})
 }
 
 // undoHalfMove removes the link that a crash in the middle of moveHome has left at the home. The files are still in the release then.
