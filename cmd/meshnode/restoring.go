@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"meshnode/node/api"
+	"meshnode/node/supervisor/output"
 	"meshnode/store/spec"
 )
 
@@ -155,7 +156,7 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 	default:
 		whole = restoreRecords(ctx, c, client, r.records)
 		if r.skipped, err = r.prepare(ctx, c, client, from, servers); err == nil {
-			err = s.run(ctx, c, client, r.changing(), r.change(have, servers))
+			err = s.run(ctx, c, client, r.changing(), r.change(have, from, servers))
 		}
 	}
 	if err == nil && (!whole || len(gaps)+len(r.skipped) > 0) {
@@ -179,7 +180,7 @@ func (r restoration) prepare(ctx context.Context, c *console, client *api.Client
 }
 
 // change makes one app after the other what the snapshot says.
-func (r restoration) change(have *spec.Cluster, servers successors) change {
+func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers successors) change {
 	awaitsFiles := make(map[string]bool)
 	return change{
 		done: func(o outcome) string {
@@ -197,13 +198,10 @@ func (r restoration) change(have *spec.Cluster, servers successors) change {
 			if _, wanted := r.want[name]; !wanted {
 				return client.Delete(ctx, name)
 			}
-			for _, node := range r.skipped {
-				if saved := r.saved[name]; saved.Placement.Pinned && saved.Placed[node] > 0 {
-					return api.Change{}, fmt.Errorf("%s is pinned to %s, which did not get its files, and is skipped; "+
-						"restore again when that server works or has left", name, servers.of[node])
-				}
-			}
 			old, known := have.Apps.Lookup(name)
+			if err := r.checkFiles(r.saved[name], known, from, servers); err != nil {
+				return api.Change{}, err
+			}
 			request := api.StartRequest{App: r.want[name], Replace: known, Restored: servers.restored(r.saved[name])}
 			changed, err := put(ctx, client, old, request)
 			if api.CodeOf(err) == api.CodeInvalid && strings.Contains(err.Error(), `unknown field "restored"`) { // an older node
@@ -217,6 +215,23 @@ func (r restoration) change(have *spec.Cluster, servers successors) change {
 			return changed, err
 		},
 	}
+}
+
+// checkFiles holds back an app that would write into shared paths that have not arrived: a later restore never replaces files.
+func (r restoration) checkFiles(app spec.App, known bool, from *snapshotFile, servers successors) error {
+	for _, node := range r.skipped {
+		why := "is pinned to"
+		if !app.Placement.Pinned || app.Placed[node] == 0 {
+			why = "has shared paths on"
+			isHere := func(f sharedFolder) bool { return f.Node == node && f.Project == output.FolderName(app.Bundle.Project) }
+			if known || app.Placement.Pinned || len(app.Bundle.SharedPaths) == 0 || !slices.ContainsFunc(from.shared, isHere) {
+				continue
+			}
+		}
+		return fmt.Errorf("%s %s %s, which did not get its files, and is skipped; restore again when that server works or has left",
+			app.Name, why, servers.of[node])
+	}
+	return nil
 }
 
 // fromWhere says which configuration a snapshot is.

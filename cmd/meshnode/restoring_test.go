@@ -24,6 +24,7 @@ type restoreCase struct {
 	now     string         // the server to which db is pinned in the cluster; "" = there is no db
 	members []api.MemberStatus
 	noFiles bool     // the snapshot has no shared files
+	withWeb bool     // the snapshot also has the app web, which runs everywhere and has shared paths
 	missing []string // what the snapshot lacks
 	secrets []string // of the snapshot; the node refuses a.test
 
@@ -52,6 +53,10 @@ func (tc restoreCase) snapshot(t *testing.T) []byte {
 	t.Helper()
 	state := tc.cluster("old")
 	state.Apps, state.Secrets = state.Apps.With("job", kept("c1").Apps.Named("job")), make(map[string]spec.Secret)
+	if web := state.Apps.Named("db"); tc.withWeb {
+		web.Name, web.Placement, web.Placed = "web", spec.App{}.WithDefaults().Placement, nil
+		state.Apps = state.Apps.With("web", web)
+	}
 	for _, host := range tc.secrets {
 		state.Secrets[spec.ImportedPrefix+host] = spec.Secret{Text: "sealed:a"}
 	}
@@ -144,6 +149,7 @@ func TestRestoreGoesOnAfterAGap(t *testing.T) {
 	type servers = []api.MemberStatus
 	for name, tc := range map[string]restoreCase{
 		"down":     {members: servers{server("old", "failed", ""), a}, asked: "start job", says: "db is pinned to old"},
+		"unpinned": {members: servers{server("old", "failed", ""), a}, withWeb: true, asked: "start job", says: "shared paths on old"},
 		"full":     {members: servers{server("old", "alive", "full"), a}, asked: "start job", says: "no space left on device"},
 		"snapshot": {members: servers{a}, missing: []string{"a file"}, asked: "files to a, start db, start job", says: "lacks a file"},
 		"certificate": {members: servers{a}, secrets: []string{"a.test", "b.test"}, says: "a.test",

@@ -113,9 +113,10 @@ func (c *Client) Transfer(ctx context.Context, o TransferOperation, t Transfer) 
 		return err
 	}
 	defer response.Body.Close()
+	body := io.Reader(response.Body)
 	answer := readerFunc(func(b []byte) (int, error) {
 		defer time.AfterFunc(stallTime, stalled).Stop()
-		return response.Body.Read(b)
+		return body.Read(b)
 	})
 	err = t.Read(answer)
 	_, _ = io.CopyN(io.Discard, answer, maxBody) // the trailer follows the body
