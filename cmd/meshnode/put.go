@@ -53,7 +53,7 @@ func (f *changeFlags) propose(ctx context.Context, c *console, client *api.Clien
 	req.Parallel, req.Settle = f.parallel, f.settle.length.Seconds()
 	if f.detach {
 		req.Settle = 0
-	} else if !f.settle.given {
+	} else if !f.settle.given || f.settle.length <= f.wait {
 		r.grace = min(f.settle.length, f.wait)
 		req.Settle = r.grace.Seconds()
 	}

@@ -18,7 +18,7 @@ const steadyTime = 4 * time.Second
 // settleTime is how long workers stay up before a change has worked.
 type settleTime struct {
 	length time.Duration
-	given  bool // it counts towards -wait, which the default does not
+	given  bool // it must not be longer than -wait, which only shortens the default
 }
 
 // steady waits until the youngest worker of an app has been up for a while. A worker that fails meanwhile is the outcome.
@@ -28,9 +28,7 @@ func (w *waiter) steady(ctx context.Context, o outcome) (outcome, error) {
 	if err == nil && rest <= 0 {
 		return o, nil
 	}
-	if w.quiet, w.strict = true, true; w.r.settle.given {
-		left -= time.Since(w.began)
-	}
+	w.quiet, w.strict = true, true
 	settling, cancel := context.WithTimeout(ctx, min(rest, left))
 	defer cancel()
 	var fault error

@@ -17,7 +17,6 @@ const patience = 10 * time.Second
 // waiter follows a change to its end and shows how it comes along.
 type waiter struct {
 	r        *report
-	began    time.Time
 	deadline *time.Timer
 	quiet    bool              // the progress has been shown already
 	strict   bool              // a worker that fails ends the wait
@@ -25,7 +24,7 @@ type waiter struct {
 	shown    map[string]string // by node: the last line shown; and by node and line, so that workers that crash again and again say so once
 }
 
-func (r *report) newWaiter() *waiter { return &waiter{r: r, began: time.Now()} }
+func (r *report) newWaiter() *waiter { return &waiter{r: r} }
 
 // begin returns a context that ends with the time limit. Even the shortest limit leaves time for one answer.
 func (w *waiter) begin(ctx context.Context) (context.Context, func()) {

@@ -122,6 +122,7 @@ func TestSettleLongerThanWait(t *testing.T) {
 	term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpDescribe, api.Description{}),
 		always(api.OpProgress, allReady()))
 	term.ends(t, "reload web -settle 15s -wait 300ms", exitFailed, "web: not done after 300ms")
+	term.ends(t, "reload web -settle 300ms -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
 	term.ends(t, "reload web -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
 }
 
