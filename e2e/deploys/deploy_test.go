@@ -3,6 +3,7 @@ package deploys
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +29,7 @@ func TestDeploy(t *testing.T) {
 	s.Serves(c, "1", nodes...)
 	wrote, err := lab.Get(c, nodes[1].URL(3000, "/write"))
 	if err != nil || wrote.Version != "1 1 2" {
-		t.Errorf("after something was written: %+v, %v", wrote, err)
+		t.Fatalf("after something was written: %+v, %v", wrote, err)
 	}
 
 	load := suite.LoadOn(t, 200, l, nodes)
@@ -49,8 +50,9 @@ func TestDeploy(t *testing.T) {
 	nodes[2].Must("rollback", "shop", "1")
 	suite.Lost(t, "deployed, refused, rolled back", load)
 	s.Serves(c, "1", nodes...)
+	writer := nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == wrote.Node })]
 	lab.Eventually(t, 20*time.Second, func() error { // each server has its own
-		a, err := lab.Get(c, nodes[1].URL(3000, "/"))
+		a, err := lab.Get(c, writer.URL(3000, "/"))
 		if err == nil && (a.Node != wrote.Node || a.Version != "1 1 2") {
 			err = fmt.Errorf("%s, which wrote into a shared folder, or another one answers: %+v", wrote.Node, a)
 		}
