@@ -118,13 +118,15 @@ func traced(pid int) error {
 }
 
 func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
-	for _, who := range []string{"a follower", "the leader"} {
+	for _, who := range []string{"a follower", "the leader", "a follower without a reserve", "the leader without a reserve"} {
 		leader, others := leads(t, nodes)
-		victim := leader
-		if who == "a follower" {
+		victim, asked, usedUp := leader, others[1], strings.HasSuffix(who, "reserve")
+		if strings.HasPrefix(who, "a follower") {
 			victim = others[0]
 		}
-		asked := others[1]
+		if usedUp {
+			removeReserve(t, victim)
+		}
 		fill := filepath.Join(victim.Dir, "fill")
 		_ = exec.Command("dd", "if=/dev/zero", "of="+fill, "bs=4k").Run() // ends when the disk is full
 		var gap time.Duration
@@ -144,6 +146,9 @@ func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		said := ""
 		if s, err := asked.Status(); err == nil && len(s.Warnings) > 0 {
 			said = s.Warnings[0].What
+		}
+		if usedUp {
+			expectBehind(t, victim, asked)
 		}
 		if err := os.Remove(fill); err != nil {
 			t.Fatal(err)
@@ -170,6 +175,26 @@ func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		}
 		t.Log("status:", said)
 		suite.Measured(t, 25, "at %s: slowest change %.1f s, healed after %.1f s", who, gap.Seconds(), healed.Seconds())
+	}
+}
+
+// removeReserve frees the room that a server has allocated in and behind its Raft log, as a thousand changes on a full disk would use it.
+func removeReserve(t *testing.T, n *lab.Node) {
+	t.Helper()
+	script := `kill -STOP $1; fallocate --dig-holes "$0" && truncate -r "$0" "$0"; status=$?; kill -CONT $1; exit $status`
+	out, err := exec.Command("sh", "-c", script, filepath.Join(n.Dir, "raft", "raft.db"), strconv.Itoa(n.Inner())).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// expectBehind checks that a server could not store the last changes.
+func expectBehind(t *testing.T, full, other *lab.Node) {
+	t.Helper()
+	own, err := full.Status()
+	others, failed := other.Status()
+	if err != nil || failed != nil || own.Index >= others.Index {
+		t.Errorf("the full server is at index %d, and another at %d: %v %v", own.Index, others.Index, err, failed)
 	}
 }
 
