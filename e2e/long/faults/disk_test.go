@@ -118,10 +118,10 @@ func traced(pid int) error {
 }
 
 func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
-	for _, who := range []string{"a follower", "the leader", "a follower without a reserve", "the leader without a reserve"} {
+	for _, who := range []string{"follower", "leader", "follower, no reserve", "leader, no reserve"} {
 		leader, others := leads(t, nodes)
 		victim, asked, usedUp := leader, others[1], strings.HasSuffix(who, "reserve")
-		if strings.HasPrefix(who, "a follower") {
+		if strings.HasPrefix(who, "follower") {
 			victim = others[0]
 		}
 		if usedUp {
@@ -174,7 +174,7 @@ func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 			t.Errorf("%s: a change took %v", who, gap)
 		}
 		t.Log("status:", said)
-		suite.Measured(t, 25, "at %s: slowest change %.1f s, healed after %.1f s", who, gap.Seconds(), healed.Seconds())
+		suite.Measured(t, 25, "%s: %.1f s, heals in %.1f s", who, gap.Seconds(), healed.Seconds())
 	}
 }
 
