@@ -26,6 +26,11 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 	if err != nil {
 		return api.Deployment{}, err
 	}
+	for _, app := range in.Apps {
+		if catchUp(ctx, c, app.Name) {
+			break
+		}
+	}
 	state := c.cluster.State()
 	project, notes := projectOf(in, state, all)
 	r := deployment.Request{RunsSteps: !in.SkipSteps, Deployment: spec.Deployment{Project: project,
@@ -179,6 +184,17 @@ func openDeployment(r deployment.Request, state *spec.Cluster) (spec.Deployment,
 		}
 	}
 	return open, busy
+}
+
+// catchUp brings this server up to date if a deployment seems to hold an app, and reports whether it tried. The command before this one
+// may have seen that deployment end at another server.
+func catchUp(ctx context.Context, c *apps, app string) bool {
+	state := c.cluster.State()
+	_, locked := state.Deploying(app)
+	if locked {
+		_, _ = c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: state.ID}}) // if it fails, the refusal stands
+	}
+	return locked
 }
 
 // stillDeploying is the refusal of a change that would cross an open deployment.
