@@ -361,6 +361,9 @@ func TestFormerScripts(t *testing.T) {
 				}
 			}
 			for _, was := range old.Invocations {
+				if was.Fields[".warnings[]"] != "" {
+					awaitWarning(t, n)
+				}
 				is, r := do(t, n, lab.Binary(t), dir, was.Args)
 				for _, change := range changes(was, is) {
 					if what := strings.Join(was.Args, " ") + ": " + change; corrected[what] == "" {
@@ -376,6 +379,18 @@ func TestFormerScripts(t *testing.T) {
 			}
 		})
 	}
+}
+
+// awaitWarning waits for the warning about the app broken, which comes with its third crash.
+func awaitWarning(t *testing.T, n *lab.Node) {
+	t.Helper()
+	lab.Eventually(t, time.Minute, func() error {
+		status, err := n.Status()
+		if err == nil && len(status.Warnings) == 0 {
+			return errors.New("status has no warning")
+		}
+		return err
+	})
 }
 
 // changes are what a script would stumble over.
