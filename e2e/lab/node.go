@@ -224,6 +224,11 @@ func (n *Node) Status() (api.Status, error) {
 	return answered(n, "status", func(ctx context.Context, c *api.Client) (api.Status, error) { return c.Status(ctx) })
 }
 
+// StopApp asks this node to stop an app, in one request as a script does.
+func (n *Node) StopApp(name string) (api.Change, error) {
+	return answered(n, "stop", func(ctx context.Context, c *api.Client) (api.Change, error) { return c.Stop(ctx, name) })
+}
+
 // Workers is what the verb list says at this node.
 func (n *Node) Workers() ([]api.WorkerStatus, error) {
 	return answered(n, "list", func(ctx context.Context, c *api.Client) ([]api.WorkerStatus, error) { return c.Workers(ctx, "") })

@@ -3,7 +3,15 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"meshnode/store/fsm"
 )
+
+// CatchUp returns when this server has every change that was committed before the call. It commits a command that changes nothing.
+func (v *View) CatchUp(ctx context.Context) error {
+	_, err := v.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: v.State().ID}})
+	return err
+}
 
 // aloneAfter is how long a server that starts waits for a leader before it goes by the configuration that it has. An election takes 1 to 4 s.
 const aloneAfter = 6 * time.Second

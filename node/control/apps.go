@@ -34,6 +34,7 @@ func (c *apps) routes() []api.Route {
 
 // update changes an app from its present version, again if somebody else was faster.
 func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (newRelease bool, err error)) (api.Change, error) {
+	c.catchUpOn(ctx, name)
 	var err error
 	for range 5 {
 		app, ok := c.cluster.State().Apps.Lookup(name)
@@ -73,6 +74,9 @@ func (c *apps) changed(name string, index uint64) api.Change {
 
 // start creates or replaces an app.
 func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error) {
+	if isChanging(c.cluster.State(), r.App.Name) {
+		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
+	}
 	checked := make(map[string]bool)
 	waits := c.awaitsFiles(ctx, r, checked)
 	r.App.Stopped = r.App.Stopped || waits

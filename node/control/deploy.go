@@ -26,10 +26,8 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 	if err != nil {
 		return api.Deployment{}, err
 	}
-	for _, app := range in.Apps {
-		if catchUp(ctx, c, app.Name) {
-			break
-		}
+	if slices.ContainsFunc(in.Apps, func(app spec.App) bool { return isChanging(c.cluster.State(), app.Name) }) {
+		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
 	}
 	state := c.cluster.State()
 	project, notes := projectOf(in, state, all)
@@ -186,15 +184,18 @@ func openDeployment(r deployment.Request, state *spec.Cluster) (spec.Deployment,
 	return open, busy
 }
 
-// catchUp brings this server up to date if a deployment seems to hold an app, and reports whether it tried. The command before this one
-// may have seen that deployment end at another server.
-func catchUp(ctx context.Context, c *apps, app string) bool {
-	state := c.cluster.State()
-	_, locked := state.Deploying(app)
-	if locked {
-		_, _ = c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: state.ID}}) // if it fails, the refusal stands
+// isChanging reports whether a deployment or a rollout holds an app.
+func isChanging(state *spec.Cluster, app string) bool {
+	_, deploying := state.Deploying(app)
+	return deploying || state.Apps.Named(app).Rollout.Open()
+}
+
+// catchUpOn brings this server up to date if it would refuse to change an app. The command before this one may have created the app, or
+// seen its rollout end, at another server.
+func (c base) catchUpOn(ctx context.Context, app string) {
+	if state := c.cluster.State(); !state.Apps.Has(app) || isChanging(state, app) {
+		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
 	}
-	return locked
 }
 
 // stillDeploying is the refusal of a change that would cross an open deployment.

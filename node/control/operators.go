@@ -80,7 +80,7 @@ func (c *records) createOperator(ctx context.Context, _ api.Request, r api.Opera
 		return api.Operator{}, err
 	}
 	// The others learn of a commit with the next entry, and the certificate may be used at one of them at once.
-	_, _ = c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: c.cluster.State().ID}})
+	_ = c.cluster.CatchUp(ctx)
 	made := operatorOf(r.Name, o)
 	made.Bundle = string(bundle)
 	return made, nil

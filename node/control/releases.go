@@ -99,6 +99,7 @@ func keysOf(all []spec.Difference) (out []string) {
 
 // rollback makes a new release with the content of a former one. While a release is being rolled out, 0 and the number before take that one back. A rollout may come to its end at the same moment: then the release that is served is what there is to go back from.
 func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackRequest) (api.Change, error) {
+	c.catchUpOn(ctx, r.App)
 	before := c.cluster.State().Apps.Named(r.App)
 	change, err := c.goBack(ctx, r.App, in.Release)
 	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Named(r.App).Rollout.Open() {
@@ -189,6 +190,7 @@ func (c *apps) everywhere(ctx context.Context, release api.Change) {
 
 // promote lets a release that runs on some nodes go on to the others.
 func (c *apps) promote(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
+	c.catchUpOn(ctx, r.App)
 	state := c.cluster.State()
 	app, ok := state.Apps.Lookup(r.App)
 	open, locked := state.Deploying(r.App)

@@ -38,13 +38,12 @@ func (c *rescue) snapshot(ctx context.Context, _ api.Request, _ api.None) (api.S
 	return api.Snapshot{Node: c.cluster.Node, Cluster: state.ID, Index: state.Index, Current: current, State: raw}, err
 }
 
-// agreedState has a command that changes nothing agreed on first, so that what this node has then is the present.
+// agreedState returns the configuration, and whether a majority has confirmed that it is the present one.
 func (c *rescue) agreedState(ctx context.Context) (state *spec.Cluster, current bool, err error) {
-	id := c.cluster.State().ID
-	if id == "" {
+	if c.cluster.State().ID == "" {
 		return nil, false, c.cluster.NoQuorum()
 	}
-	_, err = c.cluster.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: id}})
+	err = c.cluster.CatchUp(ctx)
 	if code := api.CodeOf(err); err != nil && code != api.CodeNoQuorum && code != api.CodeUnavailable {
 		return nil, false, err
 	}
