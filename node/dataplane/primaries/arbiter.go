@@ -43,7 +43,7 @@ type round struct {
 
 // Arbiter decides whether one worker may serve. It implements serves.Arbiter.
 type Arbiter struct {
-	announce func(context.Context, api.PrimaryClaim) round
+	announce func(ctx context.Context, claim api.PrimaryClaim, hearAll bool) round
 	resets   func() int // how often the operator has reset the app
 	claim    api.PrimaryClaim
 
@@ -89,7 +89,8 @@ func (a *Arbiter) Confirm(ctx context.Context, status serves.Status, role serves
 
 func (a *Arbiter) post(ctx context.Context, rank int) round {
 	a.claim.Rank, a.claim.Successor = rank, a.successor
-	return a.announce(ctx, a.claim)
+	// A majority has every living claim. But after restarts, a single witness may remember that this instance was replaced.
+	return a.announce(ctx, a.claim, rank == rankWaiting && !a.wasReplica)
 }
 
 // confirmWinner returns an error if an instance without a known rival may have an unknown one.

@@ -38,7 +38,7 @@ func (i *instance) String() string {
 
 func (i *instance) start(board *Board, node, worker string) {
 	i.arbiter = board.newArbiter(api.PrimaryClaim{App: "db", Node: node, Worker: worker})
-	i.arbiter.announce = func(_ context.Context, claim api.PrimaryClaim) round {
+	i.arbiter.announce = func(_ context.Context, claim api.PrimaryClaim, _ bool) round {
 		if i.cut {
 			return round{cutOff: !i.alone}
 		}

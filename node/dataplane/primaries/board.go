@@ -37,7 +37,8 @@ type appRecord struct {
 
 type heardClaim struct {
 	api.PrimaryClaim
-	at, since time.Time // when it was heard last, and first without a gap
+	at           time.Time // when it was heard last
+	servingSince time.Time // since when it has said without a gap that it serves; zero if it does not say so
 }
 
 // NewBoard returns an empty board.
@@ -103,12 +104,8 @@ func (b *Board) post(claim api.PrimaryClaim, now time.Time) (before []api.Primar
 	if lost, found := r.losers[claim.Node]; found {
 		before = append(before, lost)
 	}
-	since, contested := now, false
-	for _, c := range claims {
-		if contested = contested || c.Node != claim.Node && c.Rank >= rankServing; c.Node == claim.Node && c.since.Before(since) {
-			since = c.since
-		}
-	}
+	since := findServingSince(claims, claim, now)
+	contested := slices.ContainsFunc(claims, func(c heardClaim) bool { return c.Node != claim.Node && c.Rank >= rankServing })
 	if claim.Rank == rankServing && contested && now.Sub(since) < renewTime { // the kernel may have kept it during a cut
 		claim.Rank = rankWaiting
 	}
@@ -120,6 +117,9 @@ func (b *Board) post(claim api.PrimaryClaim, now time.Time) (before []api.Primar
 		r.losers[claim.Node] = claim
 	case claim.Rank >= rankUnsure:
 		// A witness that has missed a reset must not end the service of the instance that the others have let in.
+		if claim.Rank >= rankServing {
+			delete(r.losers, claim.Node)
+		}
 		newestIsGone := !slices.ContainsFunc(claims, func(c heardClaim) bool { return c.Node == r.newest.Node })
 		if claim.Node == r.newest.Node || claim.Epoch >= r.newest.Epoch || claim.Rank >= rankServing && newestIsGone {
 			r.newest = claim
@@ -133,6 +133,18 @@ func (b *Board) post(claim api.PrimaryClaim, now time.Time) (before []api.Primar
 	slices.SortFunc(claims, func(a, b heardClaim) int { return compareClaims(b.PrimaryClaim, a.PrimaryClaim) })
 	r.claims = claims[:min(len(claims), maxClaims)]
 	return before
+}
+
+func findServingSince(claims []heardClaim, claim api.PrimaryClaim, now time.Time) time.Time {
+	if claim.Rank < rankServing {
+		return time.Time{}
+	}
+	for _, c := range claims {
+		if c.Node == claim.Node && !c.servingSince.IsZero() && c.servingSince.Before(now) {
+			now = c.servingSince
+		}
+	}
+	return now
 }
 
 // forgetDeleted drops what is known of apps that do not exist any more.

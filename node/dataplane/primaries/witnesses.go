@@ -69,15 +69,16 @@ func (b *Board) IsIsolated(app string) bool {
 	return isCutOff(all, slices.DeleteFunc(slices.Clone(all), func(w witness) bool { return w.Status == mesh.Alive }), voters)
 }
 
-// announce tells all witnesses of a claim. It returns when most have answered, so that a dead server delays nothing.
-func (b *Board) announce(ctx context.Context, claim api.PrimaryClaim) round {
-	type reply struct {
-		from   witness
-		claims []api.PrimaryClaim
-		err    error
-	}
+type reply struct {
+	from   witness
+	claims []api.PrimaryClaim
+	err    error
+}
+
+// announce tells all witnesses of a claim.
+func (b *Board) announce(ctx context.Context, claim api.PrimaryClaim, hearAll bool) round {
 	all, voters := b.witnesses(claim.App)
-	out, replies := round{claims: b.post(claim, time.Now()), rivals: len(all) > 0}, make(chan reply, len(all))
+	own, replies := b.post(claim, time.Now()), make(chan reply, len(all))
 	for _, w := range all {
 		b.sending.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
@@ -86,9 +87,16 @@ func (b *Board) announce(ctx context.Context, claim api.PrimaryClaim) round {
 			replies <- reply{w, claims, err}
 		})
 	}
+	out := collectReplies(replies, all, voters, hearAll)
+	out.claims = append(own, out.claims...)
+	return out
+}
+
+// collectReplies returns when most witnesses have answered, so that a dead server delays nothing. With hearAll it waits for each.
+func collectReplies(replies <-chan reply, all []witness, voters int, hearAll bool) round {
 	var silent []witness
-	answered := 1
-	for pending := len(all); pending > 0 && 2*answered <= len(all)+1; pending-- {
+	out, answered := round{rivals: len(all) > 0}, 1
+	for pending := len(all); pending > 0 && (hearAll || 2*answered <= len(all)+1); pending-- {
 		switch r := <-replies; {
 		case r.err == nil:
 			answered++
