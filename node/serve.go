@@ -92,9 +92,17 @@ func callerVia(via string) func(net.Conn) api.Caller {
 
 // openLoops starts everything that goes on by itself.
 func (n *Node) openLoops(ctx context.Context) error {
-	for _, run := range []func(context.Context){n.sampler.Run, n.keepReporting, n.followCluster, n.joiner.Run, n.plane.Run, n.certs.Run, n.workers.Run, n.control.Run, n.serveAddresses} {
+	for _, run := range []func(context.Context){n.sampler.Run, n.keepReporting, n.followCluster, n.joiner.Run, n.plane.Run, n.certs.Run,
+		n.control.Run, n.serveAddresses} {
 		n.life.wg.Go(func() { run(ctx) })
 	}
+	leased, endLease := context.WithCancel(context.WithoutCancel(ctx))
+	cancel := n.life.cancel
+	n.life.cancel = func() {
+		cancel()
+		endLease()
+	}
+	n.life.wg.Go(func() { n.workers.Run(ctx, leased) })
 	if n.o.App != nil {
 		n.life.wg.Go(func() { n.putApp(ctx, *n.o.App) })
 	}

@@ -1,8 +1,12 @@
 package services
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,6 +35,40 @@ func TestStopKeepsServicesUntilWorkersHaveEnded(t *testing.T) {
 		}
 		n.Restart()
 		n.Voters(time.Minute, 3, 3)
+	}
+}
+
+// A single database waits for the apps in front of it, unless its server is cut off meanwhile: another server then starts it.
+func TestStoppingServerHonoursItsLease(t *testing.T) {
+	lab.Beside(t)
+	t.Run("alone", func(t *testing.T) { stopBehindSlowApp(t, 1, false) })
+	t.Run("connected", func(t *testing.T) { stopBehindSlowApp(t, 3, false) })
+	t.Run("cut off", func(t *testing.T) { stopBehindSlowApp(t, 3, true) })
+}
+
+func stopBehindSlowApp(t *testing.T, servers int, cut bool) {
+	t.Helper()
+	_, nodes := newCluster(t, servers)
+	startEcho(t, nodes[0], "-total", "1")
+	workers, err := nodes[0].Workers()
+	if err != nil || len(workers) != 1 {
+		t.Fatal(workers, err)
+	}
+	home := nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == workers[0].Node })]
+	saved := filepath.Join(t.TempDir(), "saved")
+	home.Must("start", "-n", "front", "-i", "1", "-on-node", home.Name, "-mode", "port", "-port", "4000", "-settle", "0s",
+		"-kill-timeout", "1m", "-env", "SAVE_MS=12000", "-env", "SAVED="+saved, lab.App(t, "echo.js"))
+	if home.Signal(syscall.SIGTERM); cut {
+		home.Cut()
+	}
+	lab.Eventually(t, time.Minute, func() error {
+		if syscall.Kill(workers[0].PID, 0) == nil {
+			return errors.New("the database still runs")
+		}
+		return nil
+	})
+	if _, err := os.Stat(saved); (err == nil) == cut {
+		t.Errorf("the database has ended after the app in front of it: %t", err == nil)
 	}
 }
 

@@ -51,15 +51,16 @@ func New(o Options) *Workers {
 		steps: newStepRunner()}
 }
 
-// Run makes the workers follow the configuration until ctx ends.
-func (w *Workers) Run(ctx context.Context) {
+// Run makes the workers follow the configuration until ctx ends. The lease is kept until leased ends: a stop may take longer than it holds.
+func (w *Workers) Run(ctx, leased context.Context) {
 	w.recallLease() // before the first look at what is wanted: what is to run once would be ended and started anew
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	changed := make(chan struct{}, 1)
 	wait.Go(func() { w.pokeLoop(ctx, changed) })
 	loop := reconcile.NewLoop(w, changed, w.plane.Supervisor.Changed(), w.Files.Arrived())
-	for _, run := range []func(context.Context){w.keepLease, w.keepRuns, w.keepClaims} {
+	wait.Go(func() { w.keepLease(leased) })
+	for _, run := range []func(context.Context){w.keepRuns, w.keepClaims} {
 		wait.Go(func() { run(ctx) })
 	}
 	w.cluster.AwaitCurrent(ctx) // what runs already goes on meanwhile
