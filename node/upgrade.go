@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/balancer/proxy/relay"
 	"meshnode/node/api"
 	"meshnode/node/dataplane"
 )
@@ -26,6 +27,11 @@ func (n *Node) handOver(ctx context.Context) error {
 	endSessions(n.life.servers) // while clients are still accepted, because a command may take seconds to end
 	n.addresses.KeepForSuccessor()
 	n.cluster.Draining.Store(true)
+	if n.joiner.LacksAddress() { // nothing that this process has sent to a peer can be answered
+		for name := range n.cluster.Members() {
+			n.plane.Proxy.CutPeer(name, func(relay.Tag) bool { return true })
+		}
+	}
 	n.plane.LetGo()
 	n.handsOver.Store(true)
 	n.depart()
