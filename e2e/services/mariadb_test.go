@@ -2,8 +2,10 @@ package services
 
 import (
 	"testing"
+	"time"
 
 	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
 )
 
 func mariaDBFailover(t *testing.T, d *debianLab) {
@@ -24,9 +26,14 @@ func mariaDBFailover(t *testing.T, d *debianLab) {
 	d.await(2, sql+"'select sleep(7)'", "0") // the time after which it stays out
 	d.sh(2, sql+"'set global read_only = 1'")
 	d.sh(1, "meshnode reload db; meshnode upgrade "+fixture.Another(t, "meshnode-next"))
-	d.await(3, "meshnode status | grep -c 'has two primaries, and the one on h1'", "1")
+	d.await(3, "meshnode status -json | grep -o -e two_primaries -e 'to use the one on h1 again'", "to use the one on h1 again")
 	d.sh(3, "meshnode reset db")
 	d.await(3, which, "h1")
+	d.sh(1, sql+`"alter user meshnode@localhost identified by 'new'"`)
+	lab.Eventually(t, 2*time.Minute, func() error { // it logs in once a minute
+		_, err := d.try(3, "meshnode status | grep 'after its next restart'")
+		return err
+	})
 	d.sh(1, sql+"'set global read_only = 1'")
 	d.await(3, "meshnode describe db | grep -c 'standby on h1: it is read-only'", "1")
 }

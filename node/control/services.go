@@ -8,6 +8,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/supervisor"
+	"meshnode/node/supervisor/serves"
 	"meshnode/store/spec"
 )
 
@@ -62,6 +63,9 @@ func checkWarning(s supervisor.Status, node string) (w api.Warning, failing bool
 	case s.Busy.Ill != "":
 		w.What = fmt.Sprintf("%s/%d on %s gets no connections: %s", s.App, s.Slot, node, s.Busy.Ill)
 		w.Remedy = "it is replaced by itself if that lasts; " + logs
+	case strings.HasPrefix(s.Busy.Doubt, serves.LoginRefusedPrefix):
+		w.What = fmt.Sprintf("%s on %s will get no connections after its next restart: %s", s.App, node, s.Busy.Doubt)
+		w.Remedy = "give the check the new password: meshnode change " + api.Word(s.App) + " -secret-env NAME"
 	case s.Busy.Doubt != "":
 		w.What = fmt.Sprintf("%s on %s keeps its connections, and gets new ones while no other instance serves: %s",
 			s.App, node, s.Busy.Doubt)
@@ -81,12 +85,14 @@ func standbyWarnings(all map[string]api.LocalStatus, apps spec.Apps) []api.Warni
 		if configured.Service.IsZero() {
 			continue
 		}
-		var reasons []string
+		var reasons, keptOut []string
+		var conflicts []api.Warning
 		served := false
 		for _, node := range nodes {
 			reason := all[node].Progress[app].Standby
 			if conflict, found := strings.CutPrefix(reason, api.ConflictPrefix); found {
-				out = append(out, api.Warning{Code: "two_primaries", App: app, Standby: true,
+				keptOut = []string{node, conflict}
+				conflicts = append(conflicts, api.Warning{Code: "two_primaries", App: app, Standby: true,
 					What: fmt.Sprintf("%s has two primaries, and the one on %s gets no connections: %s", app, node, conflict),
 					Remedy: "make the wrong one a replica; to use the one on " + node +
 						", stop the other and run: meshnode reset " + api.Word(app)})
@@ -98,10 +104,16 @@ func standbyWarnings(all map[string]api.LocalStatus, apps spec.Apps) []api.Warni
 			})
 		}
 		if !served && len(reasons) > 0 {
-			out = append(out, api.Warning{Code: "no_instance_serves", App: app, Standby: true,
-				What:   fmt.Sprintf("%s: no instance accepts connections (%s)", app, strings.Join(reasons, "; ")),
-				Remedy: standbyRemedy(configured.Service, reasons[0])})
+			remedy := standbyRemedy(configured.Service, reasons[0])
+			if len(conflicts) == 1 { // the instance that has replaced it is no primary any more
+				conflicts, reasons = nil, append(reasons, strings.Join(keptOut, ": "))
+				remedy = fmt.Sprintf("bring its successor back; to use the one on %s again, which lacks the successor's writes: "+
+					"meshnode reset %s", keptOut[0], api.Word(app))
+			}
+			out = append(out, api.Warning{Code: "no_instance_serves", App: app, Standby: true, Remedy: remedy,
+				What: fmt.Sprintf("%s: no instance accepts connections (%s)", app, strings.Join(reasons, "; "))})
 		}
+		out = append(out, conflicts...)
 	}
 	return out
 }
@@ -117,6 +129,8 @@ func standbyRemedy(s spec.Service, reason string) string {
 	case strings.Contains(reason, "exited with code 127"): // sh has not found the command
 		return "correct serves: a URL begins with http://, and a command may need its full path; built in are " +
 			"postgres-primary, redis-primary, redis-sentinel and mariadb-primary"
+	case strings.Contains(reason, "no answer") && strings.Contains(reason, "Sentinels"):
+		return "start the Sentinels, or correct their addresses and name in serves, or their login (SENTINEL_USER, SENTINEL_AUTH)"
 	case s.IsBuiltIn() && strings.Contains(reason, "no answer"):
 		return "correct serves, connect, or the check's login (" + loginVariables(s.Serves) + "); meshnode rollback undoes a change"
 	case !s.ServesURL() && !s.IsBuiltIn() && !strings.Contains(s.Serves, "PORT"):

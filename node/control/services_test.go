@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/node/api"
 	"meshnode/store/spec"
 )
 
@@ -25,5 +26,19 @@ func TestStandbyRemedy(t *testing.T) {
 		if got := standbyRemedy(spec.Service{Serves: serves}, reason); !strings.Contains(got, want) {
 			t.Errorf("%q: %s", serves, got)
 		}
+	}
+}
+
+func TestReplacedPrimaryWithoutASuccessorIsOneFinding(t *testing.T) {
+	standby := func(reason string) api.LocalStatus {
+		return api.LocalStatus{Progress: map[string]api.NodeProgress{"db": {Standby: reason}}}
+	}
+	db := spec.App{Name: "db"}
+	db.Service.Serves = "mariadb-primary"
+	got := standbyWarnings(map[string]api.LocalStatus{"a": standby(api.ConflictPrefix + "clients were given to b"),
+		"b": standby("it is read-only")}, spec.NewApps(map[string]spec.App{"db": db}))
+	if len(got) != 1 || got[0].Code != "no_instance_serves" || !strings.Contains(got[0].What, "a: clients were given to b") ||
+		!strings.Contains(got[0].Remedy, "meshnode reset db") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -34,6 +34,8 @@ func isNo(err error) bool {
 type Role struct {
 	Epoch    uint64 // Epoch grows with each promotion, as PostgreSQL's timeline does; 0 if the database has no such number.
 	Promoted bool   // Promoted is set if the same process was a replica at the check before.
+	// LoginRefusal is why the database would refuse a new session of the check.
+	LoginRefusal string
 }
 
 // Status is what an instance's check says, for the Arbiter.

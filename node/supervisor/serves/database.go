@@ -67,6 +67,7 @@ type Database struct {
 	sentinels *sentinels // nil unless they decide
 	last      answer
 	role      Role
+	login     loginProbe
 }
 
 // NewDatabase returns the built-in check with that name and those arguments. getenv returns a variable of the app. It needs Close.
@@ -109,6 +110,7 @@ func (d *Database) Check(ctx context.Context) error {
 		if now.no != "" {
 			return errors.New(now.no)
 		}
+		d.role.LoginRefusal = d.login.update(ctx, d.link.connect, !reused || d.role.Promoted)
 	}
 	if d.sentinels == nil {
 		return err

@@ -167,6 +167,8 @@ func (w *watch) serve() {
 	state := State{Epoch: w.role.Epoch, LastResort: !w.isolatedAt.IsZero() && time.Since(w.isolatedAt) < rejoinTime}
 	if w.last != nil && w.unanswered >= w.o.Fall {
 		state.Doubt, state.LastResort = w.last.Error(), true
+	} else if w.role.LoginRefusal != "" {
+		state.Doubt = LoginRefusedPrefix + w.role.LoginRefusal
 	}
 	w.pausedAt = time.Time{}
 	w.m.allow()
