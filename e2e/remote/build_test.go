@@ -95,20 +95,24 @@ func TestBuildGetsAllThatItNeeds(t *testing.T) {
 		mkdir dist; touch dist/app.js dist/app.js.map; pwd >dist/path`)
 	m.Write("server.js", "require('http').createServer().listen(3000)")
 	m.Write("tsconfig.tsbuildinfo", "{}")
-	m.Write(".meshnodeignore", "*.map\r\ndist\r\n")
+	m.Write(".meshnodeignore", "*.map\r\ndist\r\n!maps/**\r\n")
+	m.Write("maps/world.map", "")
 	m.Write("node_modules/mac/mac.node", machO)
 	m.expect(`npm pack --silent ../tool; mv node_modules ..; npm install --offline --package-lock-only --silent; mv ../node_modules .`, 0)
 
 	const deploy = "meshnode deploy -settle 0 -i 1 "
 	m.expect("mv node_modules ..; TOKEN=t "+deploy+"-secret-env TOKEN -env NODE_ENV=production; mv ../node_modules .", 0)
 	m.expect(deploy+`-build 'echo "token [$TOKEN]"'`, 0, "token []", "with the app's secrets: -build-on server")
-	m.expect(deploy+"-build-on auto -build 'npm ci && npm run build'", 0, "so h1 installs and builds")
+	m.expect(deploy+"-build-on auto -build 'npm ci && npm run build && echo built for [$NODE_ENV]'", 0, "so h1 installs and builds",
+		"built for [production]")
 	m.expect(deploy+"-build 'npm run build'", 0, "so h1 installs and builds")
 	m.expect(deploy, 0, "its result counts", "shop: unchanged")
 	m.expect("touch server.js; "+deploy, 0, "their install makes generated/client.js")
 	m.expect("rm -r node_modules; touch server.js; "+deploy, 0, "no node_modules here, so a server installs and builds")
 	m.expect("meshnode exec shop -- sh -c 'echo dist/*; mkdir -p $(cat dist/path)/uploads'", 1, "dist/app.js dist/path\n",
 		"Not a directory")
+	m.expect("meshnode exec shop -- ls maps", 0, "world.map")
+	m.expect("meshnode exec shop -- sh -c 'sleep 0.5; cat; echo ended' 0>/dev/null", 0, "ended") // as under nohup
 	m.expect(deploy+"-build false", 1, ".meshnodeignore has kept these from the server: dist")
 
 	forks := `node -e "a = Buffer.alloc(2e8, 1)

@@ -67,7 +67,7 @@ func TestBrokenInputIsNoEnd(t *testing.T) {
 	input, feed := io.Pipe()
 	var frames bytes.Buffer
 	broken := false
-	sendInput(&frameWriter{to: &frames}, iotest.ErrReader(io.ErrUnexpectedEOF), func() { broken = true })
+	sendInput(&frameWriter{to: &frames}, iotest.ErrReader(io.ErrUnexpectedEOF), func(error) { broken = true })
 	readInput(&frames, feed, nil)
 	feed.CloseWithError(io.ErrNoProgress) // it has no effect if the input was ended before
 	if _, err := input.Read(make([]byte, 1)); !errors.Is(err, io.ErrNoProgress) || !broken {

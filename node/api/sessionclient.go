@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"syscall"
 )
 
 // SessionRequest is one use of a SessionOperation.
@@ -31,8 +32,8 @@ func RunSession[In, Out any](ctx context.Context, c *Client, o SessionOperation[
 	if err != nil {
 		return out, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	defer conn.Close()
 	context.AfterFunc(ctx, func() { conn.Close() })
 	if r.Stdio.Started != nil {
@@ -72,16 +73,16 @@ func (c *Client) upgrade(ctx context.Context, method, path string, in any) (io.R
 }
 
 // sendInput calls broken if the input cannot be read: a process must not take a part of it for the whole.
-func sendInput(frames *frameWriter, in io.Reader, broken func()) {
+func sendInput(frames *frameWriter, in io.Reader, broken func(error)) {
 	for data := make([]byte, maxFrameData); in != nil; {
 		n, err := in.Read(data)
 		if n > 0 && frames.writeFrame(frameInput, data[:n]) != nil {
 			return // the reader of the output learns why
 		}
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) || errors.Is(err, syscall.EBADF) { // nohup opens the input for writing only
 			break
 		} else if err != nil {
-			broken()
+			broken(fmt.Errorf("read the input: %w", err))
 			return
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -80,66 +78,47 @@ func (p *Project) PlanServerBuild(command string) (plan ServerBuild, err error) 
 		return plan, fmt.Errorf("a server installs by the lock file, and %s has none; make one with: npm install --package-lock-only", own)
 	}
 	builds := []string{own}
-	if command == "" && m.Scripts["build"] == "" {
-		builds = slices.DeleteFunc(slices.Clone(locked), func(dir string) bool {
-			m, _ := ReadManifest(dir)
-			return m.Scripts["build"] == "" || dir == p.Root && p.Within != "" // that would build all apps of the workspace
-		})
-	}
-	if command == "" && p.Within != "" {
-		builds = append(findSiblingBuilds(p.Root, own), builds...)
+	if command == "" {
+		builds = p.findBuilds(own, locked)
 	}
 	plan = ServerBuild{Installs: p.relative(locked), Builds: p.relative(builds)}
 	for _, line := range p.readIgnoreLines() {
-		if kindOfFiles.MatchString(line) {
+		if line[0] == '!' || kindOfFiles.MatchString(line) {
 			plan.Ignore = append(plan.Ignore, line)
-		} else if line[0] != '!' {
+		} else {
 			plan.LeftOut = append(plan.LeftOut, line)
 		}
 	}
 	return plan, nil
 }
 
-// findSiblingBuilds returns the packages of a workspace that the one in dir needs and that have a build, each after those that it needs.
-func findSiblingBuilds(top, dir string) (dirs []string) {
-	byName := make(map[string]string)
-	for _, pattern := range []string{"*/*/*", "*/*", "*"} {
-		found, _ := fs.Glob(os.DirFS(top), pattern+"/package.json") // the pattern is valid
-		for _, file := range slices.DeleteFunc(found, func(file string) bool { return strings.Contains(file, "node_modules/") }) {
-			m, _ := ReadManifest(filepath.Join(top, path.Dir(file)))
-			byName[m.Name] = filepath.Join(top, path.Dir(file))
-		}
-	}
-	seen := map[string]bool{dir: true}
-	var visit func(at string)
-	visit = func(at string) {
-		m, _ := ReadManifest(at)
-		for _, name := range slices.Concat(slices.Sorted(maps.Keys(m.Needs)), slices.Sorted(maps.Keys(m.ForBuild))) {
-			if next := byName[name]; next != "" && !seen[next] {
-				seen[next] = true
-				visit(next)
-			}
-		}
-		if at != dir && m.Scripts["build"] != "" {
-			dirs = append(dirs, at)
-		}
-	}
-	visit(dir)
-	return dirs
-}
-
 // kindOfFiles matches a line like *.map. Lines like dist or node_modules keep what was made here from the server, and must not keep what
 // the server has made from the release.
-var kindOfFiles = regexp.MustCompile(`\*\.[\w.]+$|^!.*\.\w+$`)
+var kindOfFiles = regexp.MustCompile(`\*\.[\w.]+$`)
 
+// readIgnoreLines returns the lines of the ignore files of the workspace and of the project in it, as they would be written at the top.
 func (p *Project) readIgnoreLines() (lines []string) {
-	text, _ := os.ReadFile(filepath.Join(p.Root, bundle.IgnoreFile)) // it need not exist
-	for line := range strings.Lines(string(plaintext.Of(text))) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			lines = append(lines, line)
+	for _, dir := range slices.Compact([]string{"", p.Within}) {
+		text, _ := os.ReadFile(filepath.Join(p.Root, dir, bundle.IgnoreFile)) // it need not exist
+		for line := range strings.Lines(string(plaintext.Of(text))) {
+			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+				lines = append(lines, moveIgnoreLine(line, dir))
+			}
 		}
 	}
 	return lines
+}
+
+func moveIgnoreLine(line, dir string) string {
+	pattern, _ := strings.CutPrefix(line, "!")
+	sign := line[:len(line)-len(pattern)]
+	switch {
+	case dir == "":
+		return line
+	case strings.Contains(strings.TrimSuffix(pattern, "/"), "/"):
+		return sign + anchored(dir) + strings.TrimPrefix(pattern, "/")
+	}
+	return sign + anchored(dir) + "**/" + pattern
 }
 
 func (p *Project) relative(dirs []string) (out []string) {
@@ -161,8 +140,13 @@ func (p *Project) ExcludeResults(ctx context.Context, plan ServerBuild, environ,
 		for _, name := range []string{".next", ".nuxt", ".output", ".svelte-kit"} {
 			lines = append(lines, anchored(dir)+name)
 		}
+	}
+	if len(plan.Builds) == 0 {
+		return lines, nil
+	}
+	for _, dir := range slices.Concat([]string{"."}, plan.Builds) { // a build's folder may be a repository of its own
 		for _, folder := range listIgnoredFolders(ctx, filepath.Join(p.Root, dir), environ) {
-			if folder = path.Join(dir, folder); !p.isNeeded(folder, shared) {
+			if folder = path.Join(dir, folder); !slices.Contains(ignoredByGit, folder) && !p.isNeeded(folder, shared) {
 				lines, ignoredByGit = append(lines, anchored(folder)), append(ignoredByGit, folder)
 			}
 		}
@@ -187,7 +171,7 @@ func (p *Project) isNeeded(folder string, shared []string) bool {
 	}
 	return slices.ContainsFunc(p.readIgnoreLines(), func(line string) bool {
 		wanted, ok := strings.CutPrefix(line, "!")
-		return ok && strings.Trim(wanted, "/") == folder
+		return ok && strings.Trim(strings.Replace(wanted, "/**/", "/", 1), "/") == folder
 	})
 }
 

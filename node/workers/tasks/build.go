@@ -203,14 +203,10 @@ func (b *build) runStep(ctx context.Context, dir string, m manager, line string)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	dir = filepath.Join(b.space.project, dir)
-	env := m.addToPath(b.env)
-	if installsItself.MatchString(line) { // with the app's NODE_ENV=production, it would lack the packages for development
-		env = slices.DeleteFunc(slices.Clone(env), func(entry string) bool { return strings.HasPrefix(entry, "NODE_ENV=") })
-	}
 	p := process{dir: dir, user: b.user, mark: b.newMark(), extra: []*os.File{gate},
-		env: append(withProjectTools(env, b.space.project, dir), "PWD="+dir),
+		env: append(withProjectTools(m.addToPath(b.env), b.space.project, dir), "PWD="+dir),
 		// The shell waits at the gate until it has its limits, so that all its children inherit them.
-		command: []string{"/bin/sh", "-c", `read -r _ <&3 && exec /bin/sh -c "$0" 3<&- 2>&1`, line}}
+		command: []string{"/bin/sh", "-c", `read -r _ <&3 && exec /bin/sh -c "$0" 3<&- 2>&1`, clearNodeEnvOfInstalls(line)}}
 	var exceeded error
 	p.started = func(pid int) {
 		if err := errors.Join(makeIdle(pid), b.o.Groups.ConfineBuild(pid, b.request.Memory)); err != nil {

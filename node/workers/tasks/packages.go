@@ -84,9 +84,8 @@ func readManifest(dir string) (m manifest) {
 }
 
 var (
-	pinnedManager  = regexp.MustCompile(`^(npm|pnpm|yarn)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
-	pnpmLockForm   = regexp.MustCompile(`(?m)^lockfileVersion: '?(\d+)`)
-	installsItself = regexp.MustCompile(`\b(npm (ci|install|i)|pnpm (install|i)|yarn install)( +-\S+)* *($|[;&|])`)
+	pinnedManager = regexp.MustCompile(`^(npm|pnpm|yarn)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
+	pnpmLockForm  = regexp.MustCompile(`(?m)^lockfileVersion: '?(\d+)`)
 )
 
 // chooseManager goes by the lock file, and among several by packageManager in package.json.
@@ -129,7 +128,7 @@ func (b *build) installPackages(ctx context.Context) (managers, error) {
 		if all[dir] = m; err != nil {
 			return nil, err
 		}
-		if slices.Contains(b.request.Builds, dir) && installsItself.MatchString(b.request.App.Bundle.Build) {
+		if slices.Contains(b.request.Builds, dir) && beginsWithInstall(b.request.App.Bundle.Build) {
 			continue
 		}
 		if err := b.installFolder(ctx, dir, m); err != nil {
