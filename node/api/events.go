@@ -33,15 +33,18 @@ type EventQuery struct {
 	App   string // empty = all
 	Since time.Time
 	Lines int
+	// Overview adds as many older events, without further crashes and runs of the same app, so that those hide nothing.
+	Overview bool
 }
 
 func (q EventQuery) values() url.Values {
-	return url.Values{"app": {q.App}, "since": {q.Since.UTC().Format(time.RFC3339Nano)}, "lines": {strconv.Itoa(q.Lines)}}
+	return url.Values{"app": {q.App}, "since": {q.Since.UTC().Format(time.RFC3339Nano)}, "lines": {strconv.Itoa(q.Lines)},
+		"overview": {strconv.FormatBool(q.Overview)}}
 }
 
 func (EventQuery) from(r Request) (q EventQuery, err error) {
 	v := r.http.URL.Query()
-	q.App, q.Lines = v.Get("app"), MaxEvents
+	q.App, q.Lines, q.Overview = v.Get("app"), MaxEvents, v.Get("overview") == "true"
 	if text := v.Get("lines"); text != "" {
 		if q.Lines, err = strconv.Atoi(text); err != nil || q.Lines < 0 {
 			return q, Errorf(CodeInvalid, "", "the number of events must be 0 or more")

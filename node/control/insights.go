@@ -37,7 +37,7 @@ func (i *Insights) AddExit(x supervisor.Exit) {
 
 func (i *Insights) connect(b base, all *overview) {
 	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.o.Sampler, Changed: i.Events.Alert})
-	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared,
+	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared, AppSecrets: b.keys.Secrets,
 		Look: func(ctx context.Context) api.Status { return all.seen(all.gather(ctx, api.Scope{})) }})
 }
 

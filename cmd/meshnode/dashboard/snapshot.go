@@ -12,7 +12,7 @@ import (
 const Refresh = 3 * time.Second
 
 const (
-	shownEvents, shownLines = 200, 30
+	shownEvents, shownLines = 100, 30
 	askTime                 = 30 * time.Second // a login by SSH may try several servers
 )
 
@@ -78,7 +78,7 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 	maxAge := max(min(q.Step/4, time.Minute), Refresh, time.Duration(len(status.Members))*600*time.Millisecond)
 	out.History, err = s.history.ask(ctx, s.Client, api.OpHistory, q, maxAge)
 	note(err)
-	out.Events, err = api.Ask(ctx, s.Client, api.OpEvents, api.EventQuery{App: q.App, Lines: shownEvents})
+	out.Events, err = api.Ask(ctx, s.Client, api.OpEvents, api.EventQuery{App: q.App, Lines: shownEvents, Overview: true})
 	note(err)
 	if q.App != "" {
 		out.Workers, err = api.Ask(ctx, s.Client, api.OpWorkers, api.WorkersQuery{App: q.App})

@@ -126,8 +126,22 @@ func (l *Log) after(number uint64) (events []api.Event, last uint64) {
 // List returns the events that a query asks for.
 func (l *Log) List(q api.EventQuery) []api.Event {
 	all, _ := l.after(0)
-	return keepNewest(slices.DeleteFunc(all, func(e api.Event) bool { return e.Time.Before(q.Since) || q.App != "" && e.App != q.App }),
-		q.Lines)
+	return cutFor(q, slices.DeleteFunc(all, func(e api.Event) bool { return e.Time.Before(q.Since) || q.App != "" && e.App != q.App }))
+}
+
+// cutFor returns as many of the events as a query asks for.
+func cutFor(q api.EventQuery, all []api.Event) []api.Event {
+	if !q.Overview {
+		return keepNewest(all, q.Lines)
+	}
+	out, seen := []api.Event{}, make(map[group]bool)
+	for _, e := range slices.Backward(keepNewest(all, len(all))) {
+		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[groupOf(e)] {
+			out, seen[groupOf(e)] = append(out, e), e.Kind == "worker" || e.Kind == "job"
+		}
+	}
+	slices.Reverse(out)
+	return out
 }
 
 // keepNewest returns so many events, each once with its earliest time, the oldest first.

@@ -39,6 +39,9 @@ func TestCrashLoopsDisplaceOnlyCrashes(t *testing.T) {
 	if len(all) != api.MaxEvents || all[0].ID != "1" || all[1].ID != "2" || all[2].ID != "3" || all[len(all)-1].Kind != "job" {
 		t.Errorf("%d events, from %+v to %+v", len(all), all[:3], all[len(all)-1])
 	}
+	if shown := l.List(api.EventQuery{Lines: 200, Overview: true}); len(shown) != 203 || shown[1].Kind != "deploy" {
+		t.Errorf("an overview has %d events, and begins with %+v", len(shown), shown[:3])
+	}
 	if len(text) > 3*api.MaxEvents*150 {
 		t.Errorf("the file has %d bytes", len(text))
 	}

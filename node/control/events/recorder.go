@@ -218,5 +218,5 @@ func (r *Recorder) Gather(ctx context.Context, _ api.Request, q api.EventQuery) 
 			signal(r.wake)
 		}
 	}
-	return keepNewest(all, q.Lines), nil
+	return cutFor(q, all), nil
 }

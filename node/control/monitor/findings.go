@@ -96,6 +96,8 @@ func mergeSlowness(servers map[string]api.LocalStatus, app string) (s *spread, w
 		known := t.Recent.Known()
 		all, long := known.CountFrom(0), known.CountFrom(stats.BucketOf(worst.Takes*2/5))
 		switch {
+		case t.Slow != nil && all == 0 && t.Slow.Takes > stats.OverdueTime: // they have hung for longer than Recent reaches back
+			s.add(node, max(t.Slow.Affected, 1), &t.Slow.Episode)
 		case t.Slow != nil:
 			s.add(node, all, &t.Slow.Episode)
 		case len(causes) > 0 && 2*long > all: // it has had too few requests for a verdict of its own

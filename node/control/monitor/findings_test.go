@@ -75,6 +75,7 @@ func TestSlownessIsOneFindingForTheCluster(t *testing.T) {
 		"on the address":           {servers: serversWith(slowBy(service), slowBy(database)), want: usual},
 		"one knows the cause":      {servers: serversWith(slowBy(api.SlowCause{}), slowBy(cpu)), want: "its workers are CPU-bound"},
 		"seconds for most clients": {servers: serversWith(slowTraffic(100, 2*time.Second, api.SlowCause{})), want: usual, critical: true},
+		"all its callers hang":     {servers: serversWith(slowTraffic(0, 5*time.Second, api.SlowCause{})), want: usual, critical: true},
 		"a known port": {servers: serversWith(slowBy(database)),
 			want: "wait for 10.0.0.9:5432 (PostgreSQL), which responds after about 200 ms"},
 		"a service": {servers: serversWith(slowBy(service)),

@@ -64,8 +64,9 @@ type appState struct {
 	unchecked, doubts int
 	diagnosing        bool
 
-	failing      *api.Failures
-	causesBefore map[string]uint64 // when it last had no failure
+	failing   *api.Failures
+	causes    []map[string]uint64 // the totals after each of the last steps, the newest first
+	sinceStop *int                // steps since it was last stopped; nil if it never was
 }
 
 // New returns a monitor that has seen nothing.
@@ -134,7 +135,8 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 		}
 		wasSlow, wasFailing := a.detector.SlowSteps() > 0, a.failing != nil
 		v := a.judgeSpeed(steps)
-		if a.judgeFailures(steps); wasSlow != (a.detector.SlowSteps() > 0) || wasFailing != (a.failing != nil) {
+		a.judgeFailures(steps, state.Apps.Named(name).Stopped)
+		if wasSlow != (a.detector.SlowSteps() > 0) || wasFailing != (a.failing != nil) {
 			m.o.Changed()
 		}
 		if slow := uint64(v.Share * float64(recent.Total())); slow > 0 && a.detector.SlowSteps() > 0 {
@@ -184,7 +186,22 @@ func isLasting(failedSteps uint8) bool {
 	return bits.OnesCount8(failedSteps) >= 3 && failedSteps&0b111 != 0
 }
 
-func (a *appState) judgeFailures(steps []stats.Requests) {
+// whileRunning leaves out the steps in which the app was stopped: its 503 was wanted then.
+func (a *appState) whileRunning(steps []stats.Requests) []stats.Requests {
+	if a.sinceStop == nil {
+		return steps
+	}
+	return steps[:min(len(steps), *a.sinceStop)]
+}
+
+func (a *appState) judgeFailures(steps []stats.Requests, stopped bool) {
+	if stopped {
+		a.sinceStop = new(0)
+	} else if a.sinceStop != nil {
+		*a.sinceStop++
+	}
+	steps = a.whileRunning(steps)
+	a.causes = slices.Insert(a.causes[:min(len(a.causes), len(steps), shownSteps)], 0, a.counter.Totals().Causes)
 	all, strictness := sumOf(steps), 1.0
 	if a.failing != nil {
 		strictness = 0.5
@@ -193,9 +210,7 @@ func (a *appState) judgeFailures(steps []stats.Requests) {
 	share := failed / float64(max(all.Total(), 1))
 	switch {
 	case failed < minFailures*strictness || share < failingShare*strictness || !isLasting(failedSteps(steps)):
-		if a.failing = nil; failed == 0 {
-			a.causesBefore = a.counter.Totals().Causes
-		}
+		a.failing = nil
 		return
 	case a.failing == nil:
 		a.failing = &api.Failures{Episode: api.Episode{Age: 3 * history.Step, Affected: all.Failed()}}
@@ -203,8 +218,8 @@ func (a *appState) judgeFailures(steps []stats.Requests) {
 		a.failing.Age, a.failing.Affected = a.failing.Age+history.Step, a.failing.Affected+steps[0].Failed()
 	}
 	a.failing.Share, a.failing.Cause = share, ""
-	for cause, count := range a.counter.Totals().Causes {
-		if dataplane.IsServerError(cause) && count-a.causesBefore[cause] > a.failing.Affected/2 {
+	for cause, count := range a.causes[0] {
+		if dataplane.IsServerError(cause) && count-a.causes[len(a.causes)-1][cause] > all.Failed()/2 {
 			a.failing.Cause = cause
 		}
 	}
@@ -270,7 +285,7 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 		steps := m.history.Last(name, shownSteps)
 		t := api.LocalTraffic{Recent: sumOf(steps), Seconds: float64(len(steps)) * history.Step.Seconds(),
 			Causes:      a.counter.Totals().Causes,
-			FailedSteps: failedSteps(steps)}
+			FailedSteps: failedSteps(a.whileRunning(steps))}
 		if n := a.detector.SlowSteps(); n > 0 {
 			t.Slow = &api.Slowness{Episode: api.Episode{Age: time.Duration(n) * history.Step, Affected: a.affected, Share: a.verdict.Share},
 				Takes: a.verdict.Takes, Usual: a.verdict.Usual, Cause: a.cause}

@@ -25,7 +25,7 @@ func TestOnlyLastingFailuresCount(t *testing.T) {
 		for _, digit := range failures {
 			failed := int(digit - '0')
 			steps = slices.Insert(steps, 0, trafficOf(20-failed, failed, time.Millisecond).Recent)
-			if a.judgeFailures(steps); a.failing != nil {
+			if a.judgeFailures(steps, false); a.failing != nil {
 				got += "#"
 			} else {
 				got += "."
@@ -91,6 +91,39 @@ func TestServiceOfAnAddress(t *testing.T) {
 	for address, want := range services {
 		if got := findService(listeners, netip.MustParseAddrPort(address)); got != want {
 			t.Errorf("%s: %q, want %q", address, got, want)
+		}
+	}
+}
+
+// judgeSteps plays steps of 20 requests. A digit is the number that the app fails, an n a step without a worker, an s one of a stopped app.
+func judgeSteps(script string) (a *appState, everFailed bool) {
+	a = &appState{counter: new(stats.Counter)}
+	var steps []stats.Requests
+	for _, step := range script {
+		failed := min(int(step-'0'), 20)
+		for i := 0; step > '9' && i < failed; i++ {
+			a.counter.CountCause("no_worker")
+		}
+		steps = slices.Insert(steps, 0, trafficOf(20-failed, failed, time.Millisecond).Recent)
+		a.judgeFailures(steps, step == 's')
+		everFailed = everFailed || a.failing != nil
+	}
+	return a, everFailed
+}
+
+func TestMaintenanceIsNoFailure(t *testing.T) {
+	if _, failed := judgeSteps("00ssssssn0000"); failed {
+		t.Error("the responses of a stopped site count")
+	}
+	if a, _ := judgeSteps("00ssssssnnnn"); a.failing == nil {
+		t.Error("a site that does not come back is missed")
+	}
+}
+
+func TestCauseOfFailuresIsRecent(t *testing.T) {
+	for script, want := range map[string]string{"1nnnn10101010109999": "", "1010nnn": "no_worker"} {
+		if a, _ := judgeSteps(script); a.failing == nil || a.failing.Cause != want {
+			t.Errorf("%s: %+v", script, a.failing)
 		}
 	}
 }

@@ -77,6 +77,62 @@ func TestMinorityTellsOnlyOfItself(t *testing.T) {
 	}
 }
 
+// A server that was cut off reaches the others one by one.
+func TestReturningServerDoubtsWhatItSaw(t *testing.T) {
+	now, findings := time.Unix(1_800_000_000, 0), make(tracker)
+	status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: "alive", Uptime: 1}, {Node: "b", Status: "failed"},
+		{Node: "c", Status: "failed"}}, Warnings: []api.Warning{{Code: api.FindingServer, Subject: "c", Since: now}}}
+	look := func(after time.Duration) int {
+		return len(findings.update(status, func(string) bool { return true }, now.Add(after)))
+	}
+	look(time.Minute)
+	if status.Members[1].Status = "alive"; look(time.Minute+time.Second) != 0 {
+		t.Error("c is reported before it could be reached")
+	}
+	if look(time.Minute+settleTime+time.Second) != 1 {
+		t.Error("c is never reported")
+	}
+}
+
+func TestWorseFindingIsNoEnd(t *testing.T) {
+	for _, pair := range [][2]api.Warning{{{Code: "disk_low", Subject: "a"}, {Code: "disk_full", Subject: "a"}},
+		{{Code: "crash_loop", App: "shop"}, {Code: "app_failed", App: "shop"}}} {
+		begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
+		var told []string
+		for i, state := range "00011111..." { // five seconds apart: which of the two is there
+			now := begun.Add(time.Duration(i) * 5 * time.Second)
+			var status api.Status
+			if state != '.' {
+				status.Warnings = []api.Warning{pair[state-'0']}
+				status.Warnings[0].Since = now
+				api.SortFindings(status.Warnings)
+			}
+			for _, c := range findings.update(status, func(string) bool { return false }, now) {
+				told = append(told, c.Event+" "+now.Sub(begun).String())
+			}
+		}
+		if got := strings.Join(told, ", "); got != "started 10s, started 25s, resolved 50s, resolved 50s" {
+			t.Errorf("%s: %s", pair[0].Code, got)
+		}
+	}
+}
+
+func TestShortGapDoesNotDropARetry(t *testing.T) {
+	w := New(Options{})
+	w.wasFirst, w.findings["key"] = true, &tracked{told: true, gone: time.Now()}
+	if w.webhook.isOver("key") || !w.webhook.isOver("other") {
+		t.Error("a finding is over only when its end is told")
+	}
+}
+
+func TestSecretsInOutputAreHidden(t *testing.T) {
+	got := hideSecrets("exited: key sk_live_1 for postgres://app:p%40ss@db:5432/shop, mode 1 at http://db:80/a@b",
+		[]string{"KEY=sk_live_1", "MODE=1", "PART=sk_live"})
+	if want := "exited: key (secret) for postgres://app:(secret)@db:5432/shop, mode 1 at http://db:80/a@b"; got != want {
+		t.Error(got)
+	}
+}
+
 func TestTextOfAppsStaysText(t *testing.T) {
 	c := Change{Event: started, Text: "<!channel> @everyone [a](b) & " + strings.Repeat("ü", 3000),
 		Finding: api.Warning{Severity: "critical"}}

@@ -30,6 +30,8 @@ type tracked struct {
 	told  bool
 	first string    // its text when it was told
 	gone  time.Time // since when it is missing
+	// doubted is when this server last saw it while it was cut off itself.
+	doubted time.Time
 }
 
 // tracker holds the findings by their key.
@@ -50,7 +52,10 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 		}
 		w.Since = f.Since
 		f.Warning, f.gone = w, time.Time{}
-		if !f.told && isWorthTelling(w) && (!cutOff || w.Code == api.FindingMajority) && now.Sub(w.Since) >= settleTime {
+		if cutOff && w.Code != api.FindingMajority {
+			f.doubted = now
+		}
+		if !f.told && isWorthTelling(w) && min(now.Sub(w.Since), now.Sub(f.doubted)) >= settleTime {
 			f.told, f.first = true, w.What
 			changes = append(changes, f.describeStart(status.Cluster))
 		}
@@ -58,6 +63,8 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 	for key, f := range t {
 		switch {
 		case present[key] || f.told && (cutOff || isHidden(f.Warning, status, isVoter)):
+		case f.told && hasBecomeWorse(f.Warning, status):
+			f.gone = time.Time{}
 		case f.told && f.gone.IsZero():
 			f.gone = now
 		case !f.told:
@@ -106,6 +113,13 @@ func isHidden(w api.Warning, status api.Status, isVoter func(node string) bool) 
 		}
 	}
 	return !listed && w.Subject != "" && isVoter(w.Subject)
+}
+
+// hasBecomeWorse reports whether a warning may have given way to a critical finding about the same app or server.
+func hasBecomeWorse(w api.Warning, status api.Status) bool {
+	return w.Severity != api.SeverityCritical && slices.ContainsFunc(status.Warnings, func(other api.Warning) bool {
+		return other.Severity == api.SeverityCritical && other.App == w.App && (w.App != "" || other.Subject == w.Subject)
+	})
 }
 
 // isBusy reports whether the beginning or the end of a finding is about to be told.

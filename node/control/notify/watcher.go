@@ -32,6 +32,8 @@ type Options struct {
 	Look func(context.Context) api.Status
 	// OpenSecret opens one of the cluster's secrets.
 	OpenSecret func(name, sealed string) (string, error)
+	// AppSecrets returns an app's secret variables as NAME=value.
+	AppSecrets func(spec.App) ([]string, error)
 }
 
 // Watcher follows the findings while its server is the first by name. A leader would not do: the loss of the majority must be told too.
@@ -57,7 +59,7 @@ func New(o Options) *Watcher {
 	w.webhook.isOver = func(key string) bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		return w.wasFirst && (w.findings[key] == nil || !w.findings[key].gone.IsZero())
+		return w.wasFirst && w.findings[key] == nil
 	}
 	return w
 }
@@ -109,6 +111,10 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 	first, all := w.isFirst(ctx), api.EventQuery{Lines: api.MaxEvents}
 	if w.target = target; first {
 		status = w.o.Look(ctx)
+	}
+	for i, f := range status.Warnings {
+		secrets, _ := w.o.AppSecrets(w.o.Cluster.State().Apps.Named(f.App)) // one that cannot be opened has reached no worker
+		status.Warnings[i].What = hideSecrets(f.What, secrets)
 	}
 	w.mu.Lock()
 	unsure := first && (!w.wasFirst || w.findings.isBusy() || w.findings.hasUntold(status))

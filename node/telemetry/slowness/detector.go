@@ -51,6 +51,9 @@ type Detector struct {
 
 	suspicious, calm int // steps in a row
 	slow             int // steps since it has become slow; 0 = it is not
+
+	last    Verdict
+	hanging uint64 // overdue requests that have not ended
 }
 
 // SlowSteps is for how many steps the app has been slow, or 0.
@@ -58,7 +61,7 @@ func (d *Detector) SlowSteps() int { return d.slow }
 
 // Judge is called once for each step, with the last steps, the newest first. hasCause says whether the last verdict has found a cause.
 func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
-	v := d.compare(steps)
+	v := d.holdDuringHang(d.compare(steps), &steps[0])
 	if v.Share > 0 {
 		d.suspicious, d.calm = d.suspicious+1, 0
 	} else {
@@ -81,6 +84,18 @@ func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
 			d.usual.absorb(past, usualSteps)
 		}
 	}
+	return v
+}
+
+// holdDuringHang repeats the last verdict while requests hang and none ends. Callers that wait send nothing that could be counted.
+func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
+	d.hanging += newest.Overdue
+	d.hanging -= min(d.hanging, newest.Durations.CountFrom(stats.BucketOf(stats.OverdueTime)+1))
+	if v.Share == 0 && d.slow > 0 && d.last.Takes > stats.OverdueTime && d.hanging > 0 && newest.Total() == 0 {
+		v = d.last
+		v.Longest += step
+	}
+	d.last = v
 	return v
 }
 

@@ -182,3 +182,30 @@ func TestVerdictOfPastRequestsIsNotOngoing(t *testing.T) {
 		}
 	}
 }
+
+// A pool of callers without a timeout sends nothing more while its requests hang.
+func TestHangLastsUntilARequestEnds(t *testing.T) {
+	s := newSimulation(1)
+	s.hasCause = true
+	for range 20 {
+		s.send(20, s.around(0.01))
+		s.endStep()
+	}
+	for range 20 {
+		s.counter.CountOverdue()
+	}
+	for step := range 60 {
+		if !s.endStep() && step > 3 {
+			t.Fatalf("it is not slow in step %d of the hang", step)
+		}
+	}
+	for range 20 {
+		s.counter.Count(200, 0, 5*time.Minute, 0)
+	}
+	for range calmSteps - 1 {
+		s.endStep()
+	}
+	if s.endStep() {
+		t.Error("it is still slow")
+	}
+}
