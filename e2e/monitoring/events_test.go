@@ -43,6 +43,7 @@ func TestEventsOfANight(t *testing.T) {
 	if status, err := last.Status(); err != nil || status.Settings["notify"] != "(secret)" {
 		t.Errorf("%v, %v", status.Settings, err)
 	}
+	suite.AwaitOutput(t, last, "h1 ("+first.IP+":7946) has failed", "status") // though no running node has seen it
 	out := last.Must("events", "-since", "1h").Out
 	for _, text := range append(want, "h1 has failed") {
 		if !strings.Contains(out, text) {

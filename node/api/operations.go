@@ -120,10 +120,11 @@ var (
 )
 
 // What servers ask of each other. Fields that the one asked does not know are passed over: while a cluster is upgraded, the newer one may say more.
-// Only the leader answers OpApply and OpRenew; the others say CodeNotLeader. After an error that is no *Error, the outcome is unknown.
+// Only the leader answers OpApply, OpForget and OpRenew; the others say CodeNotLeader. After an error that is no *Error, the outcome is unknown.
 var (
 	OpHello           = Operation[Hello, Hello]{"POST /peer/v1/hello", rolePeer, ""}
 	OpApply           = Operation[Command, Applied]{"POST /peer/v1/apply", rolePeer, ""}
+	OpForget          = Operation[ForgetRequest, None]{"POST /peer/v1/forget", rolePeer, ""}
 	OpRenew           = Operation[LeaseRequest, Applied]{"POST /peer/v1/lease", rolePeer, ""}
 	OpLocalStatus     = Operation[Scope, LocalStatus]{"GET /peer/v1/status", rolePeer, ""}
 	OpLocalLogs       = LineOperation{"GET /peer/v1/logs", rolePeer} // a KindNow stands between the past and what follows

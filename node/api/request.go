@@ -216,3 +216,8 @@ func (a Admission) note(to *draft) {
 }
 
 func (t NewToken) note(to *draft) { to.note("id", t.ID) }
+
+// ForgetRequest asks the leader to remove a server that gossip does not know.
+type ForgetRequest struct {
+	ID string `json:"id"`
+}

@@ -7,6 +7,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -22,6 +23,11 @@ func (c *overview) forceLeave(ctx context.Context, r api.Request, _ api.None) (a
 		return nil
 	}); err != nil {
 		return api.None{}, err
+	}
+	for _, s := range c.listUnheard() {
+		if cluster.ServerName(s.ID) == node {
+			return api.None{}, c.forgetUnheard(ctx, s)
+		}
 	}
 	m, ok := c.cluster.Members()[node]
 	switch {

@@ -199,7 +199,7 @@ func (c *overview) clusterWarnings(s api.Status, all map[string]api.LocalStatus)
 			out = append(out, w)
 		}
 	}
-	return out
+	return append(out, c.unheardWarnings(s.Quorum)...)
 }
 
 // memberWarning says what is wrong with a server as the others see it; ok is false where nothing is.
@@ -310,6 +310,9 @@ func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatu
 	rolling := release != 0 && a.Release == release && a.Rollout.Open()
 	if past, ok := state.Past(app, release); ok && a.Release != release {
 		out.Refused = refusalOf(past, a.Release)
+		if out.Refused == nil && a.Release > release && past.App.Bundle.Name != a.Bundle.Name {
+			out.ReplacedBy = a.Release
+		}
 	}
 	out.Done = !rolling && (out.Refused == nil || a.Rollout.Stable != release) && (a.Stopped || c.placesSettled(a))
 	done := 0 // of those that have had their turn
