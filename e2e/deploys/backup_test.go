@@ -82,6 +82,17 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 	project.ExpectText(t, r, "shop: unchanged", "shared/shop on h3 has files, which stay")
 }
 
+func TestRestoreRunsNoStepOfEveryServer(t *testing.T) {
+	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, autorestart: false", shopApp)
+	file := filepath.Join(t.TempDir(), "backup.snap")
+	p.Release("1", 0, "-settle", "0")
+	p.N.Must("snapshot", "save", file)
+	p.N.Must("delete", "all")
+	p.N.Must("snapshot", "restore", "-yes", file)
+	p.ExpectAnswer(3000, "/", "1")
+	p.ExpectRuns("1")
+}
+
 // The server of a pinned app freezes in the middle of a backup, blocks no restore, and is replaced by a server of another name.
 func TestPinnedAppReturnsOnANewServer(t *testing.T) {
 	lab.Beside(t)

@@ -1,11 +1,13 @@
 package deploys
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -76,6 +78,62 @@ func TestProjectRollbackRunsNoStep(t *testing.T) {
 	awaitAnswer(p, 3001, "1!")
 	suite.AwaitOutput(t, p.N, "has run", "status")
 	p.ExpectRuns("1 2")
+}
+
+func TestReloadedStepStaysAStep(t *testing.T) {
+	p, _ := newProject(t, 1, project.Migration, shopApp)
+	p.Release("1", 0)
+	p.Release("2", 0)
+	p.N.Must("reload", "migrate")
+	p.N.Must("reload", "all")
+	p.N.Must("stop", "all")
+	p.N.Must("rollback", "shop")
+	p.N.Must("start", "all")
+	p.ExpectAnswer(3000, "/", "1")
+	p.ExpectRuns("1 2 2")
+}
+
+func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
+	p, _ := newProject(t, 1, shopApp)
+	p.Release("1", 0)
+	p.N.Must("stop", "shop")
+	p.Release("2", 0, "-settle", "1m", "-detach")
+	awaitAnswer(p, 3000, "2")
+	r := p.N.Run("rollback", "shop")
+	if project.ExpectText(t, r, "shop: keeps release 2"); r.Code != 1 {
+		t.Errorf("exit %d", r.Code)
+	}
+}
+
+func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
+	p, _ := newProject(t, 1, project.Migration, shopApp)
+	p.Release("1", 0)
+	release := p.HoldStep()
+	p.Write("VERSION", "2")
+	deploy := p.N.Command(lab.Binary(t), "deploy", "-data-dir", p.N.Dir, p.Dir)
+	var said strings.Builder
+	deploy.Stdout, deploy.Stderr = &said, &said
+	if err := deploy.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = deploy.Process.Kill() }()
+	p.AwaitRun("2")
+	if err := deploy.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	release()
+	p.Deploy(0) // it follows the first one
+	p.N.Must("rollback", "shop")
+	err := errors.Join(deploy.Process.Signal(syscall.SIGCONT), deploy.Wait())
+	if deploy.ProcessState.ExitCode() != 1 || !strings.Contains(said.String(), "shop: release 2 was replaced meanwhile by release 3") {
+		t.Errorf("%v\n%s", err, &said)
+	}
+}
+
+func TestFirstDeployWarnsOfWhatItMayMiss(t *testing.T) {
+	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, autorestart: false", shopApp)
+	project.ExpectText(t, p.Release("1-breaks-migrate", 2, "-secret-env", "GREETING=!"), "For a migration, set total: 1")
+	project.ExpectText(t, p.Release("2", 0), "shop is new, and lacks GREETING")
 }
 
 func TestRollbackNamesThePasswordThatItRemoves(t *testing.T) {

@@ -36,7 +36,7 @@ func (r DeployRequest) note(to *draft) {
 
 // ProjectRollbackRequest asks for all apps of a project as they were before its last deployment.
 type ProjectRollbackRequest struct {
-	// Force goes back although the last deployment has gone back by itself.
+	// Force goes back although the last deployment has gone back by itself, or passes over changes of settings.
 	Force bool `json:"force,omitempty"`
 }
 
@@ -60,6 +60,7 @@ const TakenBack = "taken back with meshnode rollback"
 type DeploymentItem struct {
 	App     string    `json:"app"`
 	Step    bool      `json:"step,omitempty"`     // later apps wait for its end
+	Idle    bool      `json:"idle,omitempty"`     // it is a step that does not run this time
 	State   string    `json:"state"`              // `waiting`, `running`, `done`, `failed`, `rolled-back` or `skipped`
 	Release uint64    `json:"release"`            // the release that the deployment gives it
 	Index   uint64    `json:"index"`              // number of the change with which it began; 0 if it has not

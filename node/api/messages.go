@@ -159,6 +159,8 @@ type Progress struct {
 	Held    bool           `json:"held,omitempty"`    // some nodes are done, and the others wait until the release is promoted
 	Goal    string         `json:"goal,omitempty"`    // what the configuration wants of the app now: `started`, `stopped` or `deleted`
 	Since   uint64         `json:"since,omitempty"`   // configuration index at which the goal held
+
+	ReplacedBy uint64 `json:"replaced_by,omitempty"` // a later release with other files, which runs in its place
 }
 
 // Contradicts reports whether the app has another goal than this one. A goal that is not named contradicts none.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster/deployment"
 	"meshnode/node/dataplane/passwords"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -83,6 +84,9 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	app, err := c.prepare(ctx, r.App, checked)
 	if err == nil {
 		r.Restored, err = c.readableRestored(ctx, r.Restored)
+	}
+	if r.Restored != nil && r.Restored.Step == spec.Done && app.Placement.Total == 0 {
+		r.Restored.Step = spec.Skipped // without its runs it would be due on every server
 	}
 	if err == nil {
 		app, err = c.readable(ctx, app)
@@ -202,6 +206,12 @@ func noCanary(app string) error {
 
 // reload makes a new release of an app, and replaces its workers.
 func (c *apps) reload(ctx context.Context, r api.Request, in api.ReloadRequest) (api.Change, error) {
+	c.catchUpOn(ctx, r.App)
+	if state := c.cluster.State(); !state.Apps.Named(r.App).Step.IsZero() {
+		step := state.Apps.Named(r.App).Clone()
+		step.Stopped = false
+		return c.renewStep(ctx, step, deployment.Request{RunsSteps: true}, state)
+	}
 	return c.update(ctx, r.App, func(a *spec.App) (bool, error) {
 		a.Order, a.Stopped = ordered(a.Order, in.Order), false
 		return true, nil

@@ -56,8 +56,20 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 		r.Apps = append(r.Apps, w)
 	}
 	out, err := c.propose(ctx, r, state, all)
-	out.Notes = notes
+	d, _ := c.cluster.State().Deployment(out.ID)
+	out.Notes = slices.Concat(notes, warnOfUntriedSteps(d))
 	return out, err
+}
+
+// warnOfUntriedSteps names the programs that stop being steps if they take long.
+func warnOfUntriedSteps(d spec.Deployment) (notes []string) {
+	for _, item := range d.Items {
+		if item.Role == spec.RoleUntriedStep && item.Want != nil && item.Want.Placement.Total != 1 {
+			notes = append(notes, item.App+" runs on every server, and counts as an ordinary app if it has not ended after a minute: "+
+				"later apps then start. For a migration, set total: 1")
+		}
+	}
+	return notes
 }
 
 // checkStageHosts refuses a stage that would wait for the requests of another site, and take them when that one stops.

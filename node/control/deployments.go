@@ -57,7 +57,8 @@ func describeDeployment(d spec.Deployment, state *spec.Cluster) api.Deployment {
 	for _, item := range d.Items {
 		out.Apps = append(out.Apps,
 			api.DeploymentItem{App: item.App, Step: item.Role.Runs(), State: string(item.State), Release: item.Release,
-				Index: item.Index, Why: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail})
+				Idle: item.Role == spec.RoleIdleStep, Index: item.Index, Why: item.Failure.Why, Node: item.Failure.Node,
+				Tail: item.Failure.Tail})
 		held = held && (item.State.Final() || item.Deferred || state.Apps.Named(item.App).Rollout.Held())
 	}
 	if held {
@@ -122,11 +123,15 @@ func (c *apps) rollbackProject(ctx context.Context, req api.Request, in api.Proj
 		return api.Deployment{}, err
 	}
 	state = c.cluster.State()
-	wanted, err := deployment.RollbackOf(name, state)
+	wanted, err := deployment.RollbackOf(name, state, in.Force && !wentBack)
 	if err != nil {
 		return api.Deployment{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.Word(apps[0].Name), "%v", err)
 	}
 	var notes []string
+	if deployment.KeepsFiles(wanted, state) {
+		notes = append(notes, "this undoes a change of settings, and the files stay; for the files before: meshnode rollback -force "+
+			api.Word(name))
+	}
 	checked := make(map[string]bool)
 	for _, w := range wanted {
 		if err := c.checkFiles(ctx, w.App.Bundle, checked); err != nil {

@@ -149,7 +149,7 @@ func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Cha
 		}
 	}
 	if !app.Step.IsZero() {
-		return c.restoreStep(ctx, deployment.Former(past.App, app), state)
+		return c.renewStep(ctx, deployment.Former(past.App, app), deployment.Request{Deployment: spec.Deployment{Rollback: true}}, state)
 	}
 	changed, err := c.update(ctx, name, func(a *spec.App) (bool, error) {
 		*a = deployment.Former(past.App, *a)
@@ -161,14 +161,17 @@ func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Cha
 	return changed, err
 }
 
-// restoreStep gives a step a former release, which does not run.
-func (c *apps) restoreStep(ctx context.Context, back spec.App, state *spec.Cluster) (api.Change, error) {
-	r := deployment.Request{Apps: []deployment.Wanted{{App: back, Renew: true}}, Deployment: spec.Deployment{Parallel: 1, Rollback: true}}
+// renewStep gives a step a new release by a deployment. After an ordinary change it would be a program that runs at every start.
+func (c *apps) renewStep(ctx context.Context, step spec.App, r deployment.Request, state *spec.Cluster) (api.Change, error) {
+	r.Apps, r.Deployment.Parallel = []deployment.Wanted{{App: step, Renew: true}}, 1
 	d, err := c.propose(ctx, r, state, nil)
-	if err != nil {
+	switch {
+	case err != nil:
 		return api.Change{}, err
+	case d.ID == 0: // a stopped step has these settings already
+		return c.changed(step.Name, state.Apps.Named(step.Name).Modified), nil
 	}
-	return api.Change{App: back.Name, Index: d.ID, Release: d.Apps[0].Release, Deployment: d.ID}, nil
+	return api.Change{App: step.Name, Index: d.ID, Release: d.Apps[0].Release, Deployment: d.ID}, nil
 }
 
 // everywhere has all servers change over to a release at once. It has served before, and the one that it replaces may fail at every request.

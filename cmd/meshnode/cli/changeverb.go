@@ -95,7 +95,9 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 			return &usageError{err: err}
 		}
 		warnOfReplaced(c, old, app)
-		c.pinToSharedFiles(&app, flags.Says("pinned") || old.Placement.Total == 1)
+		if old.Step.IsZero() || flags.Says("pinned") { // a step runs where the app with the files does
+			c.pinToSharedFiles(&app, flags.Says("pinned") || old.Placement.Total == 1)
+		}
 		for node := range old.Placed {
 			if old.Placement.Pinned && len(app.Placement.Nodes) > 0 && !slices.Contains(app.Placement.Nodes, node) {
 				c.say("warning: %s leaves %s, and the files that it keeps there do not move with it", app.Name, node)

@@ -162,6 +162,9 @@ func (f *deployFlags) showDryRun(ctx context.Context, c *console, client *api.Cl
 		if apps[i].Bundle.By = old.Bundle.By; known && old.Bundle.Name == app.Bundle.Name {
 			apps[i].Bundle.Revision = old.Bundle.Revision
 		}
+		if old.Rollout.Hold > 0 {
+			c.say("%s is a canary: a deploy changes nothing before a promote or a rollback", app.Name)
+		}
 		if app.LooksLikeStep() && (!old.SameProcess(app) || old.Step.State == spec.Failed) {
 			c.say("%s would run", app.Name)
 		}
@@ -271,5 +274,6 @@ func (f *deployFlags) rememberOwn(ctx context.Context, c *console, client *api.C
 		}
 		app.Process.Typed = typed
 	}
+	warnOfMissingVariables(c, p.Apps, p.Have)
 	return nil
 }

@@ -194,6 +194,34 @@ func (f *fileFlags) named(ctx context.Context, c *console, args []string) ([]str
 	return out, nil
 }
 
+// warnOfMissingVariables names what flags have set for all deployed apps of a file, and a new app lacks. It does not inherit that, because
+// a secret is sealed for one app.
+func warnOfMissingVariables(c *console, apps []spec.App, have map[string]spec.App) {
+	counts, deployed := make(map[string]int), 0
+	for _, app := range apps {
+		if _, known := have[app.Name]; !known {
+			continue
+		}
+		deployed++
+		for _, key := range spec.Overrides(app) {
+			if name, isVariable := strings.CutPrefix(key, spec.VariableOverride); isVariable {
+				counts[name]++
+			}
+		}
+	}
+	for _, app := range apps {
+		missing := slices.DeleteFunc(slices.Sorted(maps.Keys(counts)), func(name string) bool {
+			_, plain := app.Env[name]
+			_, secret := app.Process.SecretEnv[name]
+			return plain || secret || counts[name] < deployed
+		})
+		if len(missing) > 0 {
+			c.say("warning: %s is new, and lacks %s, which flags have set for the other apps; give -env or -secret-env again", app.Name,
+				strings.Join(missing, ", "))
+		}
+	}
+}
+
 // remember has the apps of a file go on with the flags that stood beside it before, where it and the flags of now say nothing of them.
 func remember(c *console, apps []spec.App, have map[string]spec.App, now *appfile.Flags) error {
 	for i := range apps {

@@ -77,12 +77,15 @@ func (r *report) outcomeOf(ctx context.Context, d api.Deployment, name string, l
 		return r.confirmDone(ctx, o)
 	case state == spec.RolledBack:
 		return r.confirmBack(ctx, o, item, why)
-	case r.change.undoes && item.Why == api.TakenBack:
+	case r.change.undoes && item.Why == api.TakenBack && (state == spec.Skipped || item.Step):
 		o.Outcome = outcomeUnchanged
 		return o, nil
+	case r.change.undoes && item.Why == api.TakenBack:
+		return o, fmt.Errorf("%s: keeps release %d, because it did not run before this deploy; see: meshnode releases %s", name,
+			item.Release, api.Word(name))
 	case state == spec.Skipped:
 		o.Outcome = outcomeRefused
-		return o, fmt.Errorf("%s: left as it is, because %s", name, why)
+		return o, fmt.Errorf("%s: left as it is, because %s", name, strings.Replace(why, api.TakenBack, "the deploy was "+api.TakenBack, 1))
 	}
 	if p, err := api.Ask(ctx, r.client, api.OpProgress, api.ProgressQuery{Release: item.Release}, name); err == nil {
 		o.Nodes = p.Nodes

@@ -65,6 +65,8 @@ func beginText(item api.DeploymentItem) string {
 		return waiting + " (if it should keep running, remove autorestart: false)"
 	case item.Step:
 		return waiting
+	case item.Idle:
+		return fmt.Sprintf("the step gets release %d, and does not run", item.Release)
 	}
 	return fmt.Sprintf("rolling out release %d", item.Release)
 }

@@ -23,7 +23,7 @@ func rollbackVerb() verb {
 		examples: []string{"meshnode rollback api", "meshnode rollback api 3"},
 		declare: func(fs *flag.FlagSet) action {
 			f := declareChange(fs)
-			force := fs.Bool("force", false, "take a project back although its last deployment has gone back by itself")
+			force := fs.Bool("force", false, "go back further: past a deploy that has gone back by itself, or past changes of settings")
 			return func(ctx context.Context, c *console, in input) error {
 				args := append(in.args, in.after...)
 				if len(args) < 1 || len(args) > 2 {

@@ -121,6 +121,10 @@ func (w *waiter) fault(ctx context.Context, o outcome, p api.Progress) error {
 	if p.Contradicts(w.r.goals[o.App]) && p.Since >= o.Index {
 		return fmt.Errorf("%s: was %s meanwhile", o.App, strings.Replace(p.Goal, api.GoalStarted, "started again", 1))
 	}
+	if p.ReplacedBy != 0 {
+		return fmt.Errorf("%s: release %d was replaced meanwhile by release %d; see: meshnode releases %s", o.App, o.Release, p.ReplacedBy,
+			api.Word(o.App))
+	}
 	if !w.strict || p.Done && p.LacksWorkers() { // judge tells of workers that do not get ready
 		return nil
 	}

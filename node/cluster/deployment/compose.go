@@ -88,8 +88,13 @@ func composeItem(w Wanted, c *spec.Cluster, now Activity, runsSteps, last bool) 
 		item.Condition = spec.Broken
 	}
 	item.Role = roleOf(want, old, now, last && (runsSteps || !exists))
-	if item.Role.Runs() {
+	switch {
+	case item.Role.Runs():
 		settleStep(&item, c, now, runsSteps)
+	case want.Stopped && want.Restart.Off && !want.Job() && !old.Step.IsZero(): // without its record, start would run it
+		if item.Role = spec.RoleIdleStep; old.Step.State == spec.Failed {
+			item.Condition = spec.Broken
+		}
 	}
 	changes = item.MakesRelease() || !old.SameSettings(want)
 	return item, changes

@@ -32,7 +32,7 @@ func (c *simCluster) expect(d spec.Deployment, state spec.Outcome, versions stri
 
 func (c *simCluster) rollback() spec.Deployment {
 	c.t.Helper()
-	wanted, err := RollbackOf("web", c.state())
+	wanted, err := RollbackOf("web", c.state(), false)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestScalingDuringADeployment(t *testing.T) {
 }
 
 func TestFirstDeploymentHasNoRollback(t *testing.T) {
-	if wanted, err := RollbackOf("web", deployed(t, 1).state()); err == nil {
+	if wanted, err := RollbackOf("web", deployed(t, 1).state(), false); err == nil {
 		t.Errorf("it would lead to %+v", wanted)
 	}
 }

@@ -9,9 +9,24 @@ import (
 )
 
 // RollbackOf returns the apps of a project as they were before its last deployment. Apps that it added are stopped, so that they keep
-// their settings and secrets.
-func RollbackOf(project string, c *spec.Cluster) (wanted []Wanted, err error) {
-	all := undoOf(project, c)
+// their settings and secrets. A change of settings is passed over if otherFiles asks for that, or if it leaves nothing to undo.
+func RollbackOf(project string, c *spec.Cluster, otherFiles bool) ([]Wanted, error) {
+	wanted, err := applyUndo(undoOf(project, c), project, c)
+	changes := slices.ContainsFunc(wanted, func(w Wanted) bool { return !c.Apps.Named(w.App.Name).SameSettings(w.App) })
+	if err == nil && KeepsFiles(wanted, c) && (otherFiles || !changes) {
+		if earlier := undoOfFiles(project, c); len(earlier) > 0 {
+			return applyUndo(earlier, project, c)
+		}
+	}
+	return wanted, err
+}
+
+// KeepsFiles reports whether all apps would go on with the files that they have.
+func KeepsFiles(wanted []Wanted, c *spec.Cluster) bool {
+	return !slices.ContainsFunc(wanted, func(w Wanted) bool { return w.App.Bundle.Name != c.Apps.Named(w.App.Name).Bundle.Name })
+}
+
+func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wanted, err error) {
 	if !slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Release != 0 }) { // a first deployment
 		all = nil
 	}
@@ -19,6 +34,10 @@ func RollbackOf(project string, c *spec.Cluster) (wanted []Wanted, err error) {
 		now, exists := c.Apps.Lookup(undo.App)
 		if !exists || now.ProjectName() != project {
 			continue
+		}
+		// The record names no release for an app that was stopped during a rollback, as for a new one.
+		if last, served := c.Served(undo.App); undo.Release == 0 && served && last.App.Bundle.Name != now.Bundle.Name {
+			undo.Release = last.App.Release
 		}
 		back := now.Clone()
 		switch past, kept := c.Past(undo.App, undo.Release); {
@@ -38,12 +57,17 @@ func RollbackOf(project string, c *spec.Cluster) (wanted []Wanted, err error) {
 	return wanted, nil
 }
 
-// undoOf is the recorded way back. If an older command line has deployed since, it is every app's last release with other files.
+// undoOf is the recorded way back, unless an older command line has deployed since.
 func undoOf(project string, c *spec.Cluster) []spec.Undo {
 	recorded := c.Projects[project].Undo
 	if slices.ContainsFunc(recorded, func(u spec.Undo) bool { return c.Apps.Named(u.App).Bundle.Name == u.Bundle && u.Bundle != "" }) {
 		return recorded
 	}
+	return undoOfFiles(project, c)
+}
+
+// undoOfFiles is every app's last release with other files.
+func undoOfFiles(project string, c *spec.Cluster) []spec.Undo {
 	apps := c.AppsOf(project)
 	var newest spec.App
 	for _, app := range apps {
