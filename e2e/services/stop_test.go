@@ -49,7 +49,8 @@ func TestStoppingServerHonoursItsLease(t *testing.T) {
 func stopBehindSlowApp(t *testing.T, servers int, cut bool) {
 	t.Helper()
 	_, nodes := newCluster(t, servers)
-	startEcho(t, nodes[0], "-total", "1")
+	savedData := filepath.Join(t.TempDir(), "data")
+	startEcho(t, nodes[0], "-total", "1", "-kill-timeout", "1m", "-env", "SAVE_MS=1500", "-env", "SAVED="+savedData)
 	workers, err := nodes[0].Workers()
 	if err != nil || len(workers) != 1 {
 		t.Fatal(workers, err)
@@ -57,7 +58,7 @@ func stopBehindSlowApp(t *testing.T, servers int, cut bool) {
 	home := nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == workers[0].Node })]
 	saved := filepath.Join(t.TempDir(), "saved")
 	home.Must("start", "-n", "front", "-i", "1", "-on-node", home.Name, "-mode", "port", "-port", "4000", "-settle", "0s",
-		"-kill-timeout", "1m", "-env", "SAVE_MS=12000", "-env", "SAVED="+saved, lab.App(t, "echo.js"))
+		"-kill-timeout", "1m", "-env", "SAVE_MS=15000", "-env", "SAVED="+saved, lab.App(t, "echo.js"))
 	if home.Signal(syscall.SIGTERM); cut {
 		home.Cut()
 	}
@@ -69,6 +70,9 @@ func stopBehindSlowApp(t *testing.T, servers int, cut bool) {
 	})
 	if _, err := os.Stat(saved); (err == nil) == cut {
 		t.Errorf("the database has ended after the app in front of it: %t", err == nil)
+	}
+	if _, err := os.Stat(savedData); err != nil { // a cluster that is shut down loses its majority too
+		t.Errorf("the database had no time to save: %v", err)
 	}
 }
 

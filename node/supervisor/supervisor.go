@@ -301,9 +301,13 @@ func (s *Supervisor) Close(ctx context.Context) {
 }
 
 // Halt ends the workers of an app without waiting for their connections, within a second or so, and empties their slots. It returns at once.
+// While the server stops, they get their usual time: the whole cluster may be shutting down, and a database must save.
 func (s *Supervisor) Halt(app string) {
+	s.mu.Lock()
+	stopping := s.closed
+	s.mu.Unlock()
 	for _, sl := range s.slotsOf(app) {
-		sl.tell(command{stop: true, halt: true})
+		sl.tell(command{stop: true, halt: !stopping})
 	}
 }
 
