@@ -24,6 +24,7 @@ func TestServerThatMissesARestartIsReported(t *testing.T) {
 	if status, err := follower.Status(); err != nil || status.Leader == follower.Name {
 		follower = nodes[1]
 	}
+	suite.AwaitOutput(t, follower, "meshnode force-leave h3", "status")
 	follower.Must("force-leave", "h3")
 	if out := follower.Must("status").Out; strings.Contains(out, "h3") {
 		t.Errorf("h3 is still there:\n%s", out)

@@ -94,9 +94,9 @@ func TestReloadedStepStaysAStep(t *testing.T) {
 }
 
 func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
-	p, _ := newProject(t, 1, shopApp)
+	p, _ := newProject(t, 1, project.Migration, shopApp)
 	p.Release("1", 0)
-	p.N.Must("stop", "shop")
+	p.N.Must("stop", "all")
 	p.Release("2", 0, "-settle", "1m", "-detach")
 	awaitAnswer(p, 3000, "2")
 	r := p.N.Run("rollback", "shop")

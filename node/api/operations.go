@@ -120,7 +120,8 @@ var (
 )
 
 // What servers ask of each other. Fields that the one asked does not know are passed over: while a cluster is upgraded, the newer one may say more.
-// Only the leader answers OpApply, OpForget and OpRenew; the others say CodeNotLeader. After an error that is no *Error, the outcome is unknown.
+// Only the leader answers OpApply, OpForget and OpRenew; the others say CodeNotLeader.
+// After an error that is no *Error, the outcome is unknown.
 var (
 	OpHello           = Operation[Hello, Hello]{"POST /peer/v1/hello", rolePeer, ""}
 	OpApply           = Operation[Command, Applied]{"POST /peer/v1/apply", rolePeer, ""}

@@ -16,9 +16,6 @@ const unheardAfter = 10 * time.Second
 
 // listUnheard returns the servers of the configuration that gossip does not know: they were down when the others started, or for a day.
 func (c *overview) listUnheard() []store.Server {
-	if time.Since(c.o.Joiner.Started) < unheardAfter {
-		return nil
-	}
 	members := c.cluster.Members()
 	return slices.DeleteFunc(slices.Clone(c.cluster.Store.Servers()), func(s store.Server) bool {
 		_, known := members[cluster.ServerName(s.ID)]
@@ -27,6 +24,9 @@ func (c *overview) listUnheard() []store.Server {
 }
 
 func (c *overview) unheardWarnings(quorum bool) (out []api.Warning) {
+	if time.Since(c.o.Joiner.Started) < unheardAfter {
+		return nil
+	}
 	for _, s := range c.listUnheard() {
 		m := api.MemberStatus{Node: cluster.ServerName(s.ID), Addr: s.Addr, Status: string(mesh.Failed)}
 		w, _ := memberWarning(m, false, quorum, c.cluster.GaveUp(s.ID))
@@ -37,6 +37,11 @@ func (c *overview) unheardWarnings(quorum bool) (out []api.Warning) {
 
 // forgetUnheard has the leader remove a server. Gossip cannot spread the leave of one that it does not know.
 func (c *overview) forgetUnheard(ctx context.Context, s store.Server) error {
+	select {
+	case <-time.After(time.Until(c.o.Joiner.Started.Add(unheardAfter))): // it may be starting too
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	return c.cluster.Led(ctx, func() error {
 		leader, known := c.cluster.ByID(c.cluster.Store.Status().LeaderID)
 		switch {

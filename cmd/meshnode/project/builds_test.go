@@ -51,7 +51,8 @@ func TestResultsOfSiblingsStayBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, left := p.ExcludeResults(t.Context(), plan, os.Environ(), nil); !slices.Equal(left, []string{"apps/api/dist", "packages/text/dist"}) {
+	_, left := p.ExcludeResults(t.Context(), plan, os.Environ(), nil)
+	if !slices.Equal(left, []string{"apps/api/dist", "packages/text/dist"}) {
 		t.Errorf("these stay behind: %q", left)
 	}
 	if want := []string{"/apps/api/**/*.map", "!/apps/api/public/**"}; !slices.Equal(plan.Ignore, want) {

@@ -15,7 +15,7 @@ func RollbackOf(project string, c *spec.Cluster, otherFiles bool) ([]Wanted, err
 	changes := slices.ContainsFunc(wanted, func(w Wanted) bool { return !c.Apps.Named(w.App.Name).SameSettings(w.App) })
 	if err == nil && KeepsFiles(wanted, c) && (otherFiles || !changes) {
 		if earlier := undoOfFiles(project, c); len(earlier) > 0 {
-			return applyUndo(earlier, project, c)
+			return applyUndo(append(earlier, undoOfAdded(project, earlier, c)...), project, c)
 		}
 	}
 	return wanted, err
@@ -82,6 +82,19 @@ func undoOfFiles(project string, c *spec.Cluster) []spec.Undo {
 				undo = append(undo, spec.Undo{App: app.Name, Release: past.App.Release})
 				break
 			}
+		}
+	}
+	return undo
+}
+
+// undoOfAdded lists the apps that have come with the files which are taken back. One whose first release is not kept may be older.
+func undoOfAdded(project string, others []spec.Undo, c *spec.Cluster) (undo []spec.Undo) {
+	files := c.Apps.Named(others[0].App).Bundle.Name
+	for _, app := range c.AppsOf(project) {
+		first, kept := c.Past(app.Name, 1)
+		if app.Bundle.Name == files && (app.Release == 1 || kept && first.App.Bundle.Name == files) &&
+			!slices.ContainsFunc(others, func(u spec.Undo) bool { return u.App == app.Name }) {
+			undo = append(undo, spec.Undo{App: app.Name})
 		}
 	}
 	return undo

@@ -47,9 +47,14 @@ func TestRollbackAfterAChangeOfSettings(t *testing.T) {
 
 // A rollback keeps a newer secret, so there is nothing to undo in such a change.
 func TestRollbackPassesOverANewSecret(t *testing.T) {
-	c := deployed(t, 1, 2)
+	c, apps := deployed(t, 1), project(2, 1)
+	added := apps[2]
+	added.Name = "added"
+	c.expect(c.deploy(wanting(append(apps, added))), spec.Done, "added=2 "+allAt(2))
 	c.change(func(app *spec.App) { app.Process.SecretEnv = map[string]string{"KEY": spec.SealedPrefix + "x"} })
-	c.expect(c.rollback(), spec.Done, allAt(1))
+	if c.expect(c.rollback(), spec.Done, "added=2 "+allAt(1)); !c.state().Apps.Named("added").Stopped {
+		t.Error("the app that came with the deploy runs on")
+	}
 }
 
 func TestStoppedStepStaysAStep(t *testing.T) {

@@ -58,6 +58,7 @@ type appState struct {
 	detector slowness.Detector
 	verdict  slowness.Verdict // the last suspicious one
 	affected uint64
+	pids     []int // of its workers at the last step
 
 	cause             api.SlowCause
 	candidate         string // the kind that the last diagnosis has found
@@ -107,8 +108,10 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) takeStep() map[string]slowness.Verdict {
 	state, memory := m.o.Cluster.State(), make(map[string]uint64)
 	counters := m.o.Plane.Counters.List(state)
+	pids := make(map[string][]int)
 	for _, s := range m.o.Plane.Supervisor.Status() {
 		memory[s.App] += m.o.Sampler.Process(s.PID).Memory
+		pids[s.App] = append(pids[s.App], s.PID)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -134,6 +137,7 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 			m.apps[name] = a
 		}
 		wasSlow, wasFailing := a.detector.SlowSteps() > 0, a.failing != nil
+		a.noteWorkers(pids[name])
 		v := a.judgeSpeed(steps)
 		a.judgeFailures(steps, state.Apps.Named(name).Stopped)
 		if wasSlow != (a.detector.SlowSteps() > 0) || wasFailing != (a.failing != nil) {
@@ -148,6 +152,13 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 		}
 	}
 	return suspects
+}
+
+func (a *appState) noteWorkers(pids []int) {
+	if slices.ContainsFunc(a.pids, func(pid int) bool { return !slices.Contains(pids, pid) }) {
+		a.detector.ForgetHanging()
+	}
+	a.pids = pids
 }
 
 func (a *appState) judgeSpeed(steps []stats.Requests) slowness.Verdict {

@@ -127,3 +127,21 @@ func TestCauseOfFailuresIsRecent(t *testing.T) {
 		}
 	}
 }
+
+func TestHangEndsWithItsWorker(t *testing.T) {
+	a := new(appState)
+	var steps []stats.Requests
+	play := func(count, pid int, step stats.Requests) (slow bool) {
+		for range count {
+			steps = slices.Insert(steps, 0, step)
+			a.noteWorkers([]int{pid})
+			a.detector.Judge(steps, true)
+		}
+		return a.detector.SlowSteps() > 0
+	}
+	play(20, 1, trafficOf(100, 0, 10*time.Millisecond).Recent)
+	play(1, 1, stats.Requests{Overdue: 20})
+	if !play(30, 1, stats.Requests{}) || play(3, 2, stats.Requests{}) {
+		t.Error("the app is to be slow until its worker is replaced")
+	}
+}

@@ -87,6 +87,9 @@ func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
 	return v
 }
 
+// ForgetHanging is called when a worker of the app has ended. Its requests are never reported as finished.
+func (d *Detector) ForgetHanging() { d.hanging = 0 }
+
 // holdDuringHang repeats the last verdict while requests hang and none ends. Callers that wait send nothing that could be counted.
 func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
 	d.hanging += newest.Overdue

@@ -9,13 +9,20 @@ var (
 	// simpleCommand matches the commands of a shell line. Its group is what follows the shell's own words.
 	simpleCommand  = regexp.MustCompile(`\s*(?:(?:if|then|elif|else|while|until|do|!|\{)\s+)*([^;&|()\n]+)`)
 	installCommand = regexp.MustCompile(`\b(npm (ci|install|i)|pnpm (install|i)|yarn install)( +-\S+)*["' ]*$`)
+	changesFolder  = regexp.MustCompile(`(^|["' ])(cd|pushd) `)
 	otherFolder    = regexp.MustCompile(` (--(prefix|cwd|dir|filter|workspace|global)\b|-[CFwg]\b)`)
 )
 
-// beginsWithInstall reports whether a build command installs the packages of its own folder. A later install may follow a cd.
-func beginsWithInstall(line string) bool {
-	first := simpleCommand.FindStringSubmatch(line)
-	return first != nil && installCommand.MatchString(first[1]) && !otherFolder.MatchString(first[1])
+// installsOwnFolder reports whether a build command installs the packages of the folder in which it begins.
+func installsOwnFolder(line string) bool {
+	for _, command := range simpleCommand.FindAllStringSubmatch(line, -1) {
+		if changesFolder.MatchString(command[1]) {
+			return false
+		} else if installCommand.MatchString(command[1]) && !otherFolder.MatchString(command[1]) {
+			return true
+		}
+	}
+	return false
 }
 
 // clearNodeEnvOfInstalls keeps NODE_ENV=production from leaving out the packages for development. The rest of the line needs the variable.

@@ -2,13 +2,14 @@ package tasks
 
 import "testing"
 
-func TestOnlyALeadingInstallReplacesTheProjects(t *testing.T) {
+func TestInstallInAnotherFolderDoesNotReplaceTheProjects(t *testing.T) {
 	for command, want := range map[string]bool{
 		"npm ci && npm run build": true, " CI=true pnpm i --frozen-lockfile; make": true, "yarn install": true,
-		"cd client && npm ci && npm run build": false, "npm ci --prefix=client && make": false, "npm run build": false,
+		"rm -rf dist && npm ci --legacy-peer-deps && make": true,
+		"cd client && npm ci && npm run build":             false, "npm ci --prefix=client && make": false, "npm run build": false,
 		"pnpm install --filter=web && make": false, "npm i -g && make": false, "npm install left-pad": false,
 	} {
-		if got := beginsWithInstall(command); got != want {
+		if got := installsOwnFolder(command); got != want {
 			t.Errorf("%q: %v", command, got)
 		}
 	}

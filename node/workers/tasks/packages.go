@@ -128,7 +128,7 @@ func (b *build) installPackages(ctx context.Context) (managers, error) {
 		if all[dir] = m; err != nil {
 			return nil, err
 		}
-		if slices.Contains(b.request.Builds, dir) && beginsWithInstall(b.request.App.Bundle.Build) {
+		if slices.Contains(b.request.Builds, dir) && installsOwnFolder(b.request.App.Bundle.Build) {
 			continue
 		}
 		if err := b.installFolder(ctx, dir, m); err != nil {
