@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"meshnode/balancer"
-	"meshnode/balancer/proxy/relay"
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
 	"meshnode/node/control/events"
@@ -97,7 +96,7 @@ func (n *Node) noteMember(m mesh.Member) {
 		n.log.Info("member joined", "peer", m.Name, "addr", m.Addr)
 		n.plane.Pauses.Returned(m.Name)
 		if known && old.Status == mesh.Failed && old.Addr != m.Addr { // they lead to the address at which it has failed
-			n.plane.Proxy.CutPeer(m.Name, func(tag relay.Tag) bool { return tag.Outbound })
+			n.plane.Pauses.ResetOutbound(m.Name)
 		}
 	}
 }

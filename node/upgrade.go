@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/balancer/proxy/relay"
 	"meshnode/node/api"
 	"meshnode/node/dataplane"
 )
@@ -28,9 +27,7 @@ func (n *Node) handOver(ctx context.Context) error {
 	n.addresses.KeepForSuccessor()
 	n.cluster.Draining.Store(true)
 	if n.joiner.LacksAddress() { // nothing that this process has sent to a peer can be answered
-		for name := range n.cluster.Members() {
-			n.plane.Proxy.CutPeer(name, func(relay.Tag) bool { return true })
-		}
+		n.plane.Pauses.ResetAll()
 	}
 	n.plane.LetGo()
 	n.handsOver.Store(true)

@@ -107,6 +107,8 @@ func TestBuildGetsAllThatItNeeds(t *testing.T) {
 		"built for [production]")
 	m.expect(deploy+"-build 'npm run build'", 0, "so h1 installs and builds")
 	m.expect(deploy, 0, "its result counts", "shop: unchanged")
+	m.expect(deploy+"-dry-run", 0, "only settings are compared", "shop: unchanged")
+	m.expect(deploy+"-build no-such-program", 1, "--include=dev")
 	m.expect("touch server.js; "+deploy, 0, "their install makes generated/client.js")
 	m.expect("rm -r node_modules; touch server.js; "+deploy, 0, "no node_modules here, so a server installs and builds")
 	m.expect("meshnode exec shop -- sh -c 'echo dist/*; mkdir -p $(cat dist/path)/uploads'", 1, "dist/app.js dist/path\n",

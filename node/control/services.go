@@ -8,7 +8,6 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/supervisor"
-	"meshnode/node/supervisor/serves"
 	"meshnode/store/spec"
 )
 
@@ -63,7 +62,7 @@ func checkWarning(s supervisor.Status, node string) (w api.Warning, failing bool
 	case s.Busy.Ill != "":
 		w.What = fmt.Sprintf("%s/%d on %s gets no connections: %s", s.App, s.Slot, node, s.Busy.Ill)
 		w.Remedy = "it is replaced by itself if that lasts; " + logs
-	case strings.HasPrefix(s.Busy.Doubt, serves.LoginRefusedPrefix):
+	case strings.HasPrefix(s.Busy.Doubt, supervisor.LoginRefusedPrefix):
 		w.What = fmt.Sprintf("%s on %s will get no connections after its next restart: %s", s.App, node, s.Busy.Doubt)
 		w.Remedy = "give the check the new password: meshnode change " + api.Word(s.App) + " -secret-env NAME"
 	case s.Busy.Doubt != "":

@@ -68,6 +68,18 @@ func (p *Pauses) Returned(peer string) {
 	delete(p.peers, peer)
 }
 
+// ResetOutbound resets the connections that lead to a peer.
+func (p *Pauses) ResetOutbound(peer string) {
+	p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return tag.Outbound })
+}
+
+// ResetAll resets the connections to and from all peers.
+func (p *Pauses) ResetAll() {
+	for peer := range p.plane.cluster.Members() {
+		p.plane.Proxy.CutPeer(peer, func(relay.Tag) bool { return true })
+	}
+}
+
 func (p *Pauses) run(ctx context.Context) {
 	var look <-chan time.Time
 	for {

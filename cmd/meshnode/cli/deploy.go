@@ -155,10 +155,14 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 func (f *deployFlags) showDryRun(ctx context.Context, c *console, client *api.Client, apps []spec.App, p project.Project) error {
 	have := p.Have
 	if p.OnServer {
-		c.say("a server would install and build; whether that changes any file is not known before")
+		c.say("a server would install and build; whether that changes any file is not known before, so only settings are compared")
 	}
 	for i, app := range apps {
 		old, known := have[app.Name]
+		if known && p.OnServer && !old.Bundle.IsZero() { // these are the sources, and those the result
+			app.Bundle.Name, app.Bundle.Files, app.Bundle.Bytes = old.Bundle.Name, old.Bundle.Files, old.Bundle.Bytes
+			apps[i] = app
+		}
 		if apps[i].Bundle.By = old.Bundle.By; known && old.Bundle.Name == app.Bundle.Name {
 			apps[i].Bundle.Revision = old.Bundle.Revision
 		}

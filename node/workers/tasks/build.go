@@ -220,6 +220,7 @@ func (b *build) runStep(ctx context.Context, dir string, m manager, line string)
 	code, err := p.run(ctx, b.stdio)
 	cancel(nil)
 	monitor.Wait()
+	const notFound = 127 // of a shell
 	switch limit := b.request.Memory >> 20; {
 	case err != nil:
 		return err
@@ -228,6 +229,8 @@ func (b *build) runStep(ctx context.Context, dir string, m manager, line string)
 	case code == 128+int(syscall.SIGKILL):
 		return fmt.Errorf("it was killed, probably for needing more than its %d MiB of memory (free some there, or set -build-memory)",
 			limit)
+	case code == notFound && valueOf(b.env, "NODE_ENV") == "production":
+		return fmt.Errorf("%s has not found a program; with NODE_ENV=production, an install within a script needs --include=dev", line)
 	case code != 0:
 		return fmt.Errorf("%s ended with exit code %d", line, code)
 	}
