@@ -117,6 +117,24 @@ func TestWorseFindingIsNoEnd(t *testing.T) {
 	}
 }
 
+// A receiver that routes by severity must get the end where it got the start.
+func TestEndHasTheSeverityOfItsStart(t *testing.T) {
+	begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
+	var told []string
+	for i, severity := range []string{api.SeverityCritical, api.SeverityCritical, api.SeverityWarning, "", ""} {
+		var status api.Status
+		if severity != "" {
+			status.Warnings = []api.Warning{{Code: api.FindingSlow, Severity: severity, Since: begun}}
+		}
+		for _, c := range findings.update(status, func(string) bool { return false }, begun.Add(time.Duration(i)*10*time.Second)) {
+			told = append(told, c.Event+" "+c.Finding.Severity)
+		}
+	}
+	if got := strings.Join(told, ", "); got != "started critical, resolved critical" {
+		t.Error(got)
+	}
+}
+
 func TestShortGapDoesNotDropARetry(t *testing.T) {
 	w := New(Options{})
 	w.wasFirst, w.findings["key"] = true, &tracked{told: true, gone: time.Now()}

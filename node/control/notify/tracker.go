@@ -28,8 +28,8 @@ const (
 type tracked struct {
 	api.Warning
 	told  bool
-	first string    // its text when it was told
-	gone  time.Time // since when it is missing
+	first api.Warning // as it was told
+	gone  time.Time   // since when it is missing
 	// doubted is when this server last saw it while it was cut off itself.
 	doubted time.Time
 }
@@ -56,7 +56,7 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 			f.doubted = now
 		}
 		if !f.told && isWorthTelling(w) && min(now.Sub(w.Since), now.Sub(f.doubted)) >= settleTime {
-			f.told, f.first = true, w.What
+			f.told, f.first = true, w
 			changes = append(changes, f.describeStart(status.Cluster))
 		}
 	}
@@ -71,8 +71,9 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 			delete(t, key)
 		case now.Sub(f.gone) >= settleTime:
 			delete(t, key)
-			changes = append(changes, Change{resolved, fmt.Sprintf("over after %s: %s", f.gone.Sub(f.Since).Round(time.Second), f.first),
-				status.Cluster, f.Warning})
+			f.Severity = f.first.Severity // a receiver may route by it
+			text := fmt.Sprintf("over after %s: %s", f.gone.Sub(f.Since).Round(time.Second), f.first.What)
+			changes = append(changes, Change{resolved, text, status.Cluster, f.Warning})
 		}
 	}
 	return changes
@@ -145,7 +146,7 @@ func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
 		case e.Kind == api.EventFinding && (f == nil || !f.told):
 			w := api.ParseKey(key)
 			w.What, w.Severity, w.Since = e.Text, e.Severity, e.Time
-			t[key] = &tracked{Warning: w, told: true, first: e.Text}
+			t[key] = &tracked{Warning: w, told: true, first: w}
 		case e.Kind == api.EventResolved && f != nil && f.told:
 			delete(t, key)
 		}
