@@ -97,8 +97,9 @@ func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
 	p, _ := newProject(t, 1, project.Migration, shopApp)
 	p.Release("1", 0)
 	p.N.Must("stop", "all")
-	p.Release("2", 0, "-settle", "1m", "-detach")
-	awaitAnswer(p, 3000, "2")
+	p.Apps(project.Migration, shopApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
+	p.Release("2", 0, "-detach")
+	suite.AwaitOutput(t, p.N, "shop is being rolled out", "status")
 	r := p.N.Run("rollback", "shop")
 	if project.ExpectText(t, r, "shop: keeps release 2"); r.Code != 1 {
 		t.Errorf("exit %d", r.Code)
