@@ -34,6 +34,9 @@ require('http').createServer((req, res) => res.end(req.url === '/large' ? Buffer
 	pace := time.NewTicker(20 * time.Millisecond)
 	defer pace.Stop()
 	for got := 0; got < size; got += piece {
+		if got == size/2 { // the rest fits into the buffers, and must take longer than the others need to miss a server
+			pace.Reset(100 * time.Millisecond)
+		}
 		<-pace.C
 		if _, err := io.CopyN(io.Discard, response.Body, piece); err != nil {
 			t.Errorf("after %d of %d bytes: %v", got, size, err)

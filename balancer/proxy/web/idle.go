@@ -48,7 +48,7 @@ func (s *shard) put(up *upstream) {
 	keep := up.hint
 	switch {
 	case up.t.Kind == balancer.KindPeer:
-		keep = peerKeep
+		keep, up.ends = peerKeep, up.ends || up.uses > 0 && up.sock.Readable() // a peer that stops waits for this close
 	case keep == 0:
 		keep = unsaidKeep
 	}
