@@ -17,10 +17,18 @@ const (
 	diagIDSize = 48
 )
 
-// resetConnections aborts the TCP connections to a local address, as many as it can until the deadline. Once the
-// address has moved they receive nothing more. Without a reset, idle clients would not reconnect, and workers would
-// wait for them for the whole drain time.
-func resetConnections(ip netip.Addr, deadline time.Time) error {
+// Sets of TCP states.
+const (
+	// Once the address has moved, open connections receive nothing more. Without a reset, idle clients would not reconnect, and workers
+	// would wait for them for the whole drain time.
+	openStates = ^(1<<unix.BPF_TCP_LISTEN | 1<<unix.BPF_TCP_TIME_WAIT | 1<<unix.BPF_TCP_CLOSE) & 0xfff
+	// If the address returns within a minute, the remains of a closed connection swallow the packets of a newer one from the same port.
+	// Its client would get no reset, and hang.
+	closedStates = 1 << unix.BPF_TCP_TIME_WAIT
+)
+
+// resetConnections aborts the TCP connections to a local address that are in some states, as many as it can until the deadline.
+func resetConnections(ip netip.Addr, stateSet int, deadline time.Time) error {
 	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
 	if err != nil {
 		return fmt.Errorf("open a netlink socket: %w", err)
@@ -29,7 +37,7 @@ func resetConnections(ip netip.Addr, deadline time.Time) error {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}
-	states := word(^(1<<unix.BPF_TCP_LISTEN | 1<<unix.BPF_TCP_TIME_WAIT | 1<<unix.BPF_TCP_CLOSE) & 0xfff)
+	states := word(stateSet)
 	for family, size := range map[byte]int{unix.AF_INET: 4, unix.AF_INET6: 16} { // IPv6 sockets accept IPv4 too
 		head := []byte{family, unix.IPPROTO_TCP, 0, 0}
 		sockets, err := conn.Execute(request(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, head, states, make([]byte, diagIDSize)))

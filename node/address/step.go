@@ -162,11 +162,14 @@ func (m *Manager) giveUp(f *floating, reason string) {
 func (m *Manager) carryOut(f *floating, a actions) {
 	if a.remove != "" {
 		// The resets leave while the address is still here. The deadline protects the renewal of other addresses.
-		if err := resetConnections(f.IP, m.stepped.Add(fresh)); err != nil {
+		if err := resetConnections(f.IP, openStates, m.stepped.Add(fresh)); err != nil {
 			m.log.Warn("connections to a floating address are left to time out", "addr", f.IP, "err", err)
 		}
 		if err := m.kernel.remove(f.IP, f.link.index); err != nil {
 			m.log.Warn("cannot remove a floating address", "addr", f.IP, "err", err)
+		}
+		if err := resetConnections(f.IP, closedStates, m.stepped.Add(interval)); err != nil { // Linux can do it from 6.0 on
+			m.log.Debug("closed connections to a floating address are left to time out", "addr", f.IP, "err", err)
 		}
 		m.log.Info("floating address released", "addr", f.IP, "reason", a.remove)
 	}

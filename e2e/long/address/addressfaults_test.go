@@ -243,6 +243,9 @@ func TestAddressPlannedMove(t *testing.T) {
 		if _, _, err := owner.Exited(10 * time.Second); err != nil { // less than the drain time
 			t.Fatal(err)
 		}
+		if left := owner.Shell("ss -Htn state time-wait src %s | wc -l", ip); left != "0" {
+			t.Errorf("%s closed connections are left, which make clients hang when the address returns", left)
+		}
 		owner.Restart()
 	}
 }
