@@ -13,6 +13,7 @@ import (
 const (
 	textBusy        = "all workers are busy"
 	textNoneFree    = "no worker is free here"
+	textNoWorker    = "no worker is there for this site"
 	textConnections = "too many connections to this site"
 	textPasswords   = "too many passwords are being checked"
 	textUnknownPath = "nothing is served at this path"
@@ -90,8 +91,7 @@ func countRefusal(c *client, site *Site, why *http1.Refusal) (cause string) {
 }
 
 // countExchange counts the request of an exchange that has ended, once, on the server that has its client. A response that streams counts
-// with
-// the time until it began, unless the client has held it up.
+// with the time until it began, unless the client has held it up.
 func countExchange(x *exchange) {
 	k, counter := &x.record, x.site.inner.counter
 	if k.cause == "" && k.status >= 400 && (x.site.inner.static || x.up != nil && x.up.t.Kind == kindFiles) {
@@ -117,7 +117,8 @@ func countExchange(x *exchange) {
 	if k.stalled {
 		download = now - answered
 	}
-	if k.given == 0 && k.cause != "" && now-k.begun < time.Millisecond || k.cause == causeNoWorker { // its time is not the app's
+	// The time of such a request is not the app's. An overdue one needs a duration all the same, or it would count as hanging for ever.
+	if k.given == 0 && k.cause != "" && now-k.begun < time.Millisecond || k.cause == causeNoWorker && !k.overdue {
 		counter.CountRefused(k.status)
 	} else {
 		counter.Count(k.status, max(given-k.begun, 0), answered-given-upload, upload+download)

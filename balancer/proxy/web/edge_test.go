@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -294,5 +295,23 @@ func testWorkersThatTakeNothing(t *testing.T, at arrangement) {
 	resp, body := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
 	if resp.StatusCode != 503 || !strings.Contains(body, "busy") {
 		t.Errorf("%s %v %s", resp.Status, resp.Header, body)
+	}
+}
+
+func TestWorkerThatCrashesAsItStartsIsNotBusy(t *testing.T) {
+	s := local.edged(t, Edge{})
+	s.wg.Go(func() {
+		picker := s.bal.Picker("shop")
+		// A request looks for a worker twice before it waits.
+		for end := time.Now().Add(limit); time.Now().Before(end); runtime.Gosched() {
+			if len(picker.Explain(balancer.PickInfo{Now: time.Now(), Rand: random()}, 2).Last) == 2 {
+				break
+			}
+		}
+		s.door("w").Close()
+	})
+	resp, body := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
+	if resp.StatusCode != 503 || !strings.Contains(body, textNoWorker) {
+		t.Errorf("%s %s", resp.Status, body)
 	}
 }
