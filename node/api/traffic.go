@@ -63,7 +63,7 @@ type Failures struct {
 type Slowness struct {
 	Episode
 	Takes time.Duration `json:"takes"` // the median of the slow requests
-	Usual time.Duration `json:"usual"` // the median before
+	Usual time.Duration `json:"usual"` // the median before; 0 = the app has never responded
 	Cause SlowCause     `json:"cause"`
 }
 

@@ -149,8 +149,11 @@ func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
 	if worst.Takes > stats.OverdueTime {
 		takes = "more than 4 s"
 	}
-	w.What = fmt.Sprintf("%s is slow%s: %.0f %% of its requests take %s, and its p50 is usually %s", app, s.where(), 100*s.share(),
-		takes, api.FormatLatency(worst.Usual))
+	usual := "its p50 is usually " + api.FormatLatency(worst.Usual)
+	if worst.Usual == 0 {
+		usual = "it has not responded to any of them"
+	}
+	w.What = fmt.Sprintf("%s is slow%s: %.0f %% of its requests take %s, and %s", app, s.where(), 100*s.share(), takes, usual)
 	if worst.Takes >= time.Second && s.share() >= 0.5 {
 		w.Severity = api.SeverityCritical
 	}

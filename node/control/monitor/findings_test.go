@@ -89,6 +89,12 @@ func TestSlownessIsOneFindingForTheCluster(t *testing.T) {
 	}
 }
 
+func TestAppThatHasNeverRespondedHasNoUsualTime(t *testing.T) {
+	traffic := slowTraffic(0, 8*time.Second, api.SlowCause{})
+	traffic.Slow.Usual = 0
+	expectProblem(t, serversWith(traffic), "take more than 4 s, and it has not responded to any of them", true)
+}
+
 func TestFindingHasItsStartAndItsRequests(t *testing.T) {
 	first, second := slowTraffic(100, time.Second, api.SlowCause{}), slowTraffic(50, time.Second, api.SlowCause{})
 	first.Slow.Age = 5 * time.Minute

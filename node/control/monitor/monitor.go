@@ -136,10 +136,12 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 			a = &appState{counter: counter}
 			m.apps[name] = a
 		}
+		steps[0].Classes = recent.Classes // the history does not tell a response from a client that gave up
 		wasSlow, wasFailing := a.detector.SlowSteps() > 0, a.failing != nil
-		a.noteWorkers(pids[name])
+		app := state.Apps.Named(name)
+		a.noteWorkers(app, pids[name])
 		v := a.judgeSpeed(steps)
-		a.judgeFailures(steps, state.Apps.Named(name).Stopped)
+		a.judgeFailures(steps, app.Stopped)
 		if wasSlow != (a.detector.SlowSteps() > 0) || wasFailing != (a.failing != nil) {
 			m.o.Changed()
 		}
@@ -154,8 +156,11 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 	return suspects
 }
 
-func (a *appState) noteWorkers(pids []int) {
-	if slices.ContainsFunc(a.pids, func(pid int) bool { return !slices.Contains(pids, pid) }) {
+func (a *appState) noteWorkers(app spec.App, pids []int) {
+	if app.Web.Protocol == spec.ProtocolGRPC {
+		a.detector.AllowEndlessCalls()
+	}
+	if !app.Web.HTTP() && slices.ContainsFunc(a.pids, func(pid int) bool { return !slices.Contains(pids, pid) }) {
 		a.detector.ForgetHanging()
 	}
 	a.pids = pids
@@ -167,7 +172,7 @@ func (a *appState) judgeSpeed(steps []stats.Requests) slowness.Verdict {
 	case v.Share > 0:
 		a.verdict = v
 		known := steps[0].Known()
-		a.affected += uint64(v.Share * float64(known.CountFrom(0)))
+		a.affected = max(a.affected+uint64(v.Share*float64(known.CountFrom(0))), v.Unanswered)
 		a.unchecked++
 	case a.detector.SlowSteps() == 0:
 		a.affected, a.cause, a.candidate = 0, api.SlowCause{}, ""

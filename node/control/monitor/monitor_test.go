@@ -9,6 +9,7 @@ import (
 	"meshnode/balancer/proxy/sockdiag"
 	"meshnode/balancer/stats"
 	"meshnode/node/api"
+	"meshnode/store/spec"
 )
 
 func TestOnlyLastingFailuresCount(t *testing.T) {
@@ -134,7 +135,7 @@ func TestHangEndsWithItsWorker(t *testing.T) {
 	play := func(count, pid int, step stats.Requests) (slow bool) {
 		for range count {
 			steps = slices.Insert(steps, 0, step)
-			a.noteWorkers([]int{pid})
+			a.noteWorkers(spec.App{}, []int{pid})
 			a.detector.Judge(steps, true)
 		}
 		return a.detector.SlowSteps() > 0
@@ -143,5 +144,31 @@ func TestHangEndsWithItsWorker(t *testing.T) {
 	play(1, 1, stats.Requests{Overdue: 20})
 	if !play(30, 1, stats.Requests{}) || play(3, 2, stats.Requests{}) {
 		t.Error("the app is to be slow until its worker is replaced")
+	}
+}
+
+func TestCallersThatHangFromTheStart(t *testing.T) {
+	var site, grpc spec.App
+	site.Web.Hosts = []string{"shop.test"}
+	grpc.Web.Protocol = spec.ProtocolGRPC
+	for name, c := range map[string]struct {
+		app          spec.App
+		replacedAt   int // the step in which one of two workers is replaced
+		wantAffected uint64
+	}{
+		"an app":                     {replacedAt: 99, wantAffected: 200},
+		"an app that loses a worker": {replacedAt: 15},
+		"a site that loses a worker": {app: site, replacedAt: 15, wantAffected: 200},
+		"watches of gRPC":            {app: grpc, replacedAt: 99},
+	} {
+		a, steps := &appState{}, []stats.Requests{{Overdue: 200}}
+		for step := range 20 {
+			a.noteWorkers(c.app, []int{1, 2 + step/c.replacedAt})
+			a.judgeSpeed(steps)
+			steps = slices.Insert(steps, 0, stats.Requests{})
+		}
+		if slow := a.detector.SlowSteps() > 0; slow != (c.wantAffected > 0) || a.affected != c.wantAffected {
+			t.Errorf("%s: slow: %v, with %d requests", name, slow, a.affected)
+		}
 	}
 }

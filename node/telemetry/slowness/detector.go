@@ -31,6 +31,8 @@ const (
 
 	// calmSteps end a slow time. After relearnSteps, six hours, it counts as usual.
 	calmSteps, relearnSteps = 3, 4320
+	// An app that has never responded is slow after so many steps. Most long polls end within that minute.
+	firstResponseSteps = 12
 )
 
 // Verdict describes the last seconds of an app, if they are suspicious.
@@ -39,10 +41,11 @@ type Verdict struct {
 	Takes      time.Duration // their median
 	Longest    time.Duration // a longer wait belongs to none of them
 	Rate       float64       // of all requests in a second
-	Usual      time.Duration // the usual median of all
+	Usual      time.Duration // the usual median of all; 0 = the app has never responded
 	Now, Was   stats.Phases  // means of all requests
 	NeedsCause bool          // long polls look like this too
 	Ongoing    bool          // the last step has slow requests, so the workers may still show why
+	Unanswered uint64        // the requests that have hung, if the app has never responded
 }
 
 // Detector follows one app on one server. The zero value knows nothing yet.
@@ -54,6 +57,11 @@ type Detector struct {
 
 	last    Verdict
 	hanging uint64 // overdue requests that have not ended
+
+	hasResponded bool
+	// Until it has, these count the overdue requests, and the steps in a row in which some have hung.
+	unanswered      uint64
+	unansweredSteps int
 }
 
 // SlowSteps is for how many steps the app has been slow, or 0.
@@ -62,6 +70,9 @@ func (d *Detector) SlowSteps() int { return d.slow }
 // Judge is called once for each step, with the last steps, the newest first. hasCause says whether the last verdict has found a cause.
 func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
 	v := d.holdDuringHang(d.compare(steps), &steps[0])
+	if d.hasResponded = d.hasResponded || hasResponse(&steps[0]); !d.hasResponded {
+		v = d.judgeFirstRequests(&steps[0])
+	}
 	if v.Share > 0 {
 		d.suspicious, d.calm = d.suspicious+1, 0
 	} else {
@@ -78,16 +89,45 @@ func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
 	case d.suspicious >= 2 && hasCause, d.suspicious >= 3 && !v.NeedsCause:
 		d.slow = d.suspicious
 	}
-	if len(steps) > lag && d.slow == 0 && (d.calm > lag || d.suspicious > Steps) {
-		past := &steps[lag]
-		if d.recent.absorb(past, recentSteps); past.Total()+past.Overdue > 0 { // a quiet night must not erase what is usual
-			d.usual.absorb(past, usualSteps)
-		}
+	if len(steps) > lag && d.hasResponded && d.slow == 0 && (d.calm > lag || d.suspicious > Steps) {
+		d.learn(&steps[lag])
 	}
 	return v
 }
 
-// ForgetHanging is called when a worker of the app has ended. Its requests are never reported as finished.
+// learn adds a step to the baselines, unless many of its requests have failed: errors come much sooner or later than responses.
+func (d *Detector) learn(past *stats.Requests) {
+	if 4*past.Failed() > past.Total() {
+		return
+	}
+	if d.recent.absorb(past, recentSteps); past.Total()+past.Overdue > 0 { // a quiet night must not erase what is usual
+		d.usual.absorb(past, usualSteps)
+	}
+}
+
+// hasResponse reports whether the app has served a request. A 4xx may be a client that gave up, and a 3xx without a duration is a redirect
+// of meshnode's own.
+func hasResponse(r *stats.Requests) bool {
+	return r.Classes[0]+r.Classes[1] > 0 || r.Durations.CountFrom(0) > r.Classes[3]+r.Failed()
+}
+
+// judgeFirstRequests finds an app that has hung since its start, or since that of this node. It has no usual time to compare with.
+func (d *Detector) judgeFirstRequests(newest *stats.Requests) Verdict {
+	if d.unanswered, d.unansweredSteps = d.unanswered+newest.Overdue, d.unansweredSteps+1; d.hanging+newest.Overdue == 0 {
+		d.unanswered, d.unansweredSteps = 0, 0
+	}
+	if d.unansweredSteps < firstResponseSteps || d.unanswered < minSlowRequests {
+		return Verdict{}
+	}
+	waited := time.Duration(d.unansweredSteps+1) * step
+	return Verdict{Share: 1, Takes: 2 * stats.OverdueTime, Longest: waited, Rate: float64(d.unanswered) / waited.Seconds(), Ongoing: true,
+		Unanswered: d.unanswered}
+}
+
+// AllowEndlessCalls is for an app whose calls may all wait for ever, as gRPC's watches do.
+func (d *Detector) AllowEndlessCalls() { d.hasResponded = true }
+
+// ForgetHanging is called when a worker has ended that counts its own requests. They are never reported as finished.
 func (d *Detector) ForgetHanging() { d.hanging = 0 }
 
 // holdDuringHang repeats the last verdict while requests hang and none ends. Callers that wait send nothing that could be counted.

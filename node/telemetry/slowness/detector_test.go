@@ -209,3 +209,90 @@ func TestHangLastsUntilARequestEnds(t *testing.T) {
 		t.Error("it is still slow")
 	}
 }
+
+// Neither the quick errors nor the timeouts of an outage say how long the app's requests usually take.
+func TestFailuresAreNotLearned(t *testing.T) {
+	for _, failAfter := range []time.Duration{time.Millisecond, 3 * time.Second} {
+		s := newSimulation(1)
+		s.hasCause = true
+		s.send(10, s.around(0.05))
+		for range 60 {
+			for range 50 {
+				s.counter.Count(500, 0, failAfter, 0)
+			}
+			s.endStep()
+		}
+		for step := range 8 {
+			if s.send(10, s.around(0.05)); s.endStep() {
+				t.Fatalf("failures after %v: it is slow in step %d of the recovery", failAfter, step)
+			}
+		}
+		for range 4 {
+			s.send(10, s.around(0.5))
+			s.endStep()
+		}
+		if s.detector.SlowSteps() == 0 {
+			t.Errorf("failures after %v: ten times slower is not found", failAfter)
+		}
+	}
+}
+
+func TestAppThatHangsFromItsStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		step func(s *simulation, step int)
+		slow bool
+	}{
+		"clients give up, and others are redirected": {slow: true, step: func(s *simulation, _ int) {
+			for range 5 {
+				s.counter.CountOverdue()
+				s.counter.Count(499, 0, 10*time.Second, 0)
+				s.counter.Count(499, 0, 2*time.Second, 0)
+				s.counter.CountRefused(308)
+			}
+		}},
+		"a pool of callers waits": {slow: true, step: func(s *simulation, step int) {
+			for range 20 - 20*min(step, 1) {
+				s.counter.CountOverdue()
+			}
+		}},
+		"the clients have left": {step: func(s *simulation, step int) {
+			for range 20 - 20*min(step, 1) {
+				s.counter.CountOverdue()
+				s.counter.Count(499, 0, 5*time.Second, 0)
+			}
+		}},
+		"polls long after a client gave up": {step: func(s *simulation, step int) {
+			if step == 0 {
+				s.counter.CountOverdue()
+				s.counter.Count(499, 0, 5*time.Second, 0)
+			}
+			for range 5 * (step / 12) {
+				s.counter.CountOverdue()
+			}
+		}},
+		"only long polls of 50 s": {step: func(s *simulation, step int) {
+			for range 5 {
+				if s.counter.CountOverdue(); step >= 10 {
+					s.counter.Count(304, 0, 50*time.Second, 0)
+				}
+			}
+		}},
+	} {
+		s, wasSlow := newSimulation(1), false
+		for step := range 20 {
+			c.step(s, step)
+			wasSlow = s.endStep() || wasSlow
+		}
+		if isSlow := s.detector.SlowSteps() > 0; isSlow != c.slow || wasSlow != c.slow {
+			t.Errorf("%s: slow now: %v, at any time: %v", name, isSlow, wasSlow)
+		}
+		for range 10 {
+			s.send(10, s.around(0.01))
+			s.endStep()
+		}
+		if c.slow && (s.detector.SlowSteps() > 0 || s.detector.usual.median() > 20*time.Millisecond) {
+			t.Errorf("%s: after its recovery it is slow for %d steps, and usually takes %v", name, s.detector.SlowSteps(),
+				s.detector.usual.median())
+		}
+	}
+}
