@@ -21,7 +21,9 @@ func DescribeChange(before, now *spec.Cluster) (out []api.Event) {
 		if known && old.State.Final() {
 			continue
 		}
-		deployed[describeDeployment(d, d.State).App] = true // its other apps have releases under their own names
+		if project := describeDeployment(d, d.State).App; len(d.Items) == 1 && d.Items[0].App == project {
+			deployed[project] = true // the events of the deploy say it all
+		}
 		if !known {
 			out = append(out, describeDeployment(d, spec.Running))
 		}

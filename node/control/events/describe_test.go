@@ -36,6 +36,8 @@ func TestChangesOfAppsAndDeployments(t *testing.T) {
 	}
 	running, done := deployment(spec.Running, spec.Item{}), deployment(spec.Done, spec.Item{Release: 2})
 	takenBack := deployment(spec.RolledBack, spec.Item{Failure: spec.Failure{Node: "h2", Why: "exit code 1"}})
+	ofTwoApps := running
+	ofTwoApps.Items = []spec.Item{{App: "web"}, {App: "worker"}}
 	for _, c := range []struct {
 		before, now *spec.Cluster
 		want        string
@@ -52,6 +54,7 @@ func TestChangesOfAppsAndDeployments(t *testing.T) {
 		{clusterWith(2, 2, false, running), clusterWith(3, 1, false, takenBack),
 			"!the deploy of web was taken back: web on h2: exit code 1"},
 		{clusterWith(3, 2, false, done), clusterWith(4, 3, false, done), "web gets release 3"},
+		{clusterWith(1, 1, false, ofTwoApps), clusterWith(2, 2, false, ofTwoApps), "web gets release 2"},
 		{clusterWith(2, 2, false, running), clusterWith(3, 2, true, running), "web was stopped"},
 	} {
 		if got := textOf(DescribeChange(c.before, c.now)); got != c.want {
