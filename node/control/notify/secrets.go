@@ -5,13 +5,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"meshnode/store/spec"
 )
 
-const (
-	hidden = "(secret)"
-	// minSecret keeps a value like 1 or true from making the text unreadable.
-	minSecret = 5
-)
+// minSecret keeps a value like 1 or true from making the text unreadable.
+const minSecret = 5
 
 var passwordInURL = regexp.MustCompile(`(://[^\s/:@]*:)[^\s/]+@`)
 
@@ -25,7 +24,7 @@ func hideSecrets(text string, variables []string) string {
 	}
 	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may be a part of another
 	for _, value := range values {
-		text = strings.ReplaceAll(text, value, hidden)
+		text = strings.ReplaceAll(text, value, spec.Masked)
 	}
-	return passwordInURL.ReplaceAllString(text, "${1}"+hidden+"@")
+	return passwordInURL.ReplaceAllString(text, "${1}"+spec.Masked+"@")
 }
