@@ -34,6 +34,7 @@ var productTable = map[string][]uses{
 		{"cmd/meshnode/layout", "tables"},
 		{"cmd/meshnode/screen", "shows what others have written"},
 		{"node/api", "what the snapshot holds"},
+		{"store/spec", "the outcome of a step"},
 	},
 	"cmd/meshnode/dashboard": {
 		{"node/api", "asks the cluster"},

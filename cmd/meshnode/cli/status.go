@@ -218,15 +218,7 @@ func appsTable(apps []api.AppStatus, width int) string {
 	}
 	t := layout.NewTable(head...)
 	for _, a := range apps {
-		ready := fmt.Sprintf("%d/%d", a.Ready, a.Workers)
-		switch {
-		case a.Stopped:
-			ready = "stopped"
-		case a.Step == string(spec.Failed):
-			ready = "failed"
-		case a.Ended > 0 && a.Ready == 0 && a.Ended >= a.Workers:
-			ready = "has run"
-		}
+		ready := top.FormatWorkers(a)
 		site := layout.ListOrDash(a.URLs[:min(len(a.URLs), 1)])
 		if len(a.URLs) > 1 {
 			site += fmt.Sprintf(" +%d", len(a.URLs)-1)

@@ -11,6 +11,7 @@ import (
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
+	"meshnode/store/spec"
 )
 
 // View is what is on the screen.
@@ -159,6 +160,19 @@ func FormatTraffic(t *api.Traffic) []string {
 	return []string{FormatSeconds(t.P50), FormatSeconds(t.P99), fmt.Sprint(t.Failed), layout.HumanRate(t.PerSecond)}
 }
 
+// FormatWorkers says how many workers of an app are ready, or why none has to be.
+func FormatWorkers(a api.AppStatus) string {
+	switch {
+	case a.Stopped:
+		return "stopped"
+	case a.Step == string(spec.Failed):
+		return "failed"
+	case a.Ended > 0 && a.Ready == 0 && a.Ended >= a.Workers:
+		return "has run"
+	}
+	return fmt.Sprintf("%d/%d", a.Ready, a.Workers)
+}
+
 // FormatSeconds writes the time of a request.
 func FormatSeconds(seconds float64) string {
 	return api.FormatLatency(time.Duration(seconds * float64(time.Second)))
@@ -180,10 +194,9 @@ type row struct {
 func (v *View) listRows() (head []string, rows []row) {
 	if head = []string{"APP", ">P50", ">P99", ">FAILED", ">REQ/S", ">WORKERS", ">MEMORY", ">RELEASE"}; v.tab == tabApps {
 		for _, a := range v.Status.Apps {
-			workers := map[bool]string{true: "stopped", false: fmt.Sprintf("%d/%d", a.Ready, a.Workers)}[a.Stopped]
 			rows = append(rows, row{v.worstOf(func(w api.Warning) bool { return w.App == a.App }),
 				slices.Concat([]string{a.App}, FormatTraffic(a.Requests),
-					[]string{workers, layout.HumanBytes(a.Memory), fmt.Sprint(a.Release)})})
+					[]string{FormatWorkers(a), layout.HumanBytes(a.Memory), fmt.Sprint(a.Release)})})
 		}
 	} else {
 		head = []string{"SERVER", "STATUS", "ROLE", ">CPU", ">FREE MEMORY", ">FREE DISK", ">CONNS"}

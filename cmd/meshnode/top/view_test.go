@@ -79,3 +79,11 @@ func TestOldFiguresAreMarked(t *testing.T) {
 		t.Errorf("after a response: %q", v.Lines()[1])
 	}
 }
+
+func TestJobBetweenItsRunsLacksNoWorker(t *testing.T) {
+	v := &View{Width: 80, Height: 24}
+	v.Status.Apps = []api.AppStatus{{App: "backup", Workers: 1, Ended: 1}}
+	if shown := strings.Join(v.Lines(), "\n"); !strings.Contains(shown, "has run") || strings.Contains(shown, "0/1") {
+		t.Errorf("the screen:\n%s", shown)
+	}
+}
