@@ -20,7 +20,7 @@ func changeVerb() verb {
 			"and the next deploy takes the file's.",
 		},
 		examples: []string{"meshnode change shop -env LOG_LEVEL=debug", "meshnode change shop -secret-env STRIPE_KEY",
-			"meshnode change shop -only uploads -on-node web-4"},
+			"meshnode change shop -only mailer -on-node web-4"},
 		declare: func(fs *flag.FlagSet) action {
 			f, flags := declareStarting(fs), appfile.NewOverrideFlags(fs)
 			only := fs.String("only", "", "`apps` only these apps of the project, like api,mailer")

@@ -17,7 +17,8 @@ func keyVerb() verb {
 			"First all servers accept both keys, then all use the new one, then all forget the old one. If",
 			"a server is down, nothing is done, unless -force leaves it out; it must then be admitted",
 			"again. If the command stops halfway, repeat it. Join tokens and operators' certificates end",
-			"with the old key. The new one is in cluster.key in the data folder.",
+			"with the old key. The new one is in cluster.key in the data folder: keep a copy of it, because",
+			"later backups need it.",
 		},
 		examples: []string{"meshnode key rotate", "meshnode key rotate -force"},
 		declare: func(fs *flag.FlagSet) action {
@@ -54,5 +55,6 @@ func (t *target) rotate(ctx context.Context, c *console, client *api.Client, for
 	if len(r.Operators) > 0 {
 		text += "; to be given another certificate: " + strings.Join(r.Operators, ", ")
 	}
+	c.say("keep a copy of the new key, cluster.key in a server's data folder: later backups need it")
 	return c.print("%s", text)
 }

@@ -18,7 +18,7 @@ func snapshotVerb() verb {
 	return verb{
 		name: "snapshot", args: "save|inspect|restore <file>", brief: "back the cluster up in one file, look into one, or restore it",
 		more: []string{
-			"save writes apps, settings, sealed secrets, certificates, operators and the files of the",
+			"save writes apps, settings, encrypted secrets, certificates, operators and the files of the",
 			"running releases; - is standard output. Plain variables are readable in it.",
 			"inspect needs no node, and shows no variables. It reads configuration.bin of a data folder too.",
 			"restore makes apps and settings what they are in the file, shows what that changes, and asks.",

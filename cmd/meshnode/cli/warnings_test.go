@@ -24,7 +24,7 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 		{name: "guards and an open port", keys: `hosts: "a.test", deny: "all"`, flags: "-host a.test -deny all",
 			want: "warning: app: its own port is open to the network unless it listens on 127.0.0.1, and clients there bypass deny; close it"},
 		{name: "different Node.js", findings: []api.Look{{Node: "a", NodeJS: "v20.1.0"}, {Node: "b", NodeJS: "v22.2.0"}},
-			want: "warning: app runs with different releases of Node.js: a v20.1.0, b v22.2.0"},
+			want: "warning: app runs with different versions of Node.js: a v20.1.0, b v22.2.0"},
 		{name: "missing program", findings: []api.Look{{Node: "a"}, {Node: "b", Error: "node is not in PATH"}},
 			want: "warning: app cannot start on b: node is not in PATH"},
 	} {

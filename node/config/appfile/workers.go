@@ -16,7 +16,7 @@ import (
 func workerOptions(c *choices) []Option {
 	return []Option{
 		{Keys: "instances", Flags: "i instances", Beside: LeftOut,
-			Usage: "`n` how many workers on each server, or max for one per core (default max)",
+			Usage: "`n` how many workers on each server, or max for one per core (a new script has max, an app file 1)",
 			Text: "workers on each server (default 1), or `max` (also `auto`) for one a core; " +
 				"`-1` is one less than there are cores where you type",
 			set: setter{key: keyed(value.scalar, &c.instances), flag: func(set *flag.FlagSet, name, usage string) {
