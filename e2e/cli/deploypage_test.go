@@ -26,6 +26,7 @@ func TestDeployPageCommands(t *testing.T) {
 	p := project.New(t, l, l.Cluster()[0])
 	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]
 	p.Write("meshnode.yaml", strings.ReplaceAll(string(file), "[shop.example.com]", "[shop.test], tls: off"))
+	p.Write("staging.yaml", strings.ReplaceAll(string(file), "[shop.example.com]", "[shop.test], tls: off, basic_auth: { ann: secret }"))
 	for name, text := range map[string]string{"migrate.js": "", "report.js": "", "mailer.js": "setInterval(() => {}, 1000)"} {
 		p.Write(name, text)
 	}

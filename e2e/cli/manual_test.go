@@ -37,6 +37,7 @@ var elsewhere = map[string]string{
 	"meshnode set address=10.0.0.100":                                      "TestAddressFollowsTheLivingServers",
 	"meshnode set acme_dns=/etc/meshnode/txt":                              "TestWildcardCertificate",
 	"meshnode deploy":                                                      "TestDeploy",
+	"meshnode deploy -canary 10%":                                          "TestCanary",
 	"meshnode promote shop":                                                "TestCanary",
 	"meshnode kill":                                                        "TestMoveFromPM2",
 	"meshnode leave":                                                       "TestLogsDescribeLeave",
