@@ -40,7 +40,8 @@ func readBlocks(t *testing.T, page string) (blocks []block) {
 
 func TestTutorial(t *testing.T) {
 	w := newWorld(t)
-	for _, b := range append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...) {
+	blocks := append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...)
+	for i, b := range blocks {
 		switch {
 		case strings.Contains(b.before, "At your DNS provider"):
 			w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir")
@@ -49,6 +50,10 @@ func TestTutorial(t *testing.T) {
 			w.replaceServers()
 		}
 		w.follow(b)
+		if strings.Contains(b.before, "so that you can begin again") {
+			w.follow(blocks[i-2])
+			w.follow(blocks[i-1])
+		}
 	}
 }
 
