@@ -53,7 +53,8 @@ func ahead(app string, all []api.Look, remedy string) (out []string) {
 		out = append(out, fmt.Sprintf("%s cannot start on %s: %s. %s", app, strings.Join(without, ", "), why, remedy))
 	}
 	if len(majors) > 1 {
-		out = append(out, fmt.Sprintf("%s runs with different versions of Node.js: %s. Modules that were built for one may not load with the other", app, strings.Join(versions, ", ")))
+		out = append(out, fmt.Sprintf("%s runs with different versions of Node.js: %s. "+
+			"Modules that were built for one may not load with the other", app, strings.Join(versions, ", ")))
 	}
 	return out
 }

@@ -264,7 +264,8 @@ func TestKey(t *testing.T) {
 	term := online(t, &fakeNode{})
 	const keep = "keep a copy of the new key, cluster.key in a server's data folder: later backups need it\n"
 	term.expect(t, "key rotate", exitDone, "the cluster key is replaced on 2 servers\n", keep)
-	term.expect(t, "key rotate -force", exitDone, "the cluster key is replaced on 2 servers; to be admitted again: web-2; to be given another certificate: deploy\n", keep)
+	term.expect(t, "key rotate -force", exitDone,
+		"the cluster key is replaced on 2 servers; to be admitted again: web-2; to be given another certificate: deploy\n", keep)
 	term.expect(t, "key rotate -json", exitDone, "{\n  \"key\": \"aa\",\n  \"nodes\": [\n    \"web-1\",\n    \"web-3\"\n  ],\n  \"left\": [],\n  \"operators\": []\n}\n", "")
 	term.expect(t, "key", exitFailed, "", "meshnode: rotate?\nsee: meshnode help key\n")
 	term.expect(t, "key turn", exitFailed, "", "meshnode: there is no \"turn\" of a key; there is rotate\nsee: meshnode help key\n")
