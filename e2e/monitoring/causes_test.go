@@ -73,6 +73,18 @@ func slowService(c *cluster) (*load, func(bool), string) {
 	return c.startLoad(3000, 20, "/"), slow.Store, "wait for " + upstream + ", which responds after about"
 }
 
+// Another app always waits for the same service, with more connections than the shop.
+func slowSharedService(c *cluster) (*load, func(bool), string) {
+	var slow atomic.Bool
+	upstream := c.serveAfter(func() time.Duration {
+		return time.Duration(map[bool]int{true: 600, false: 60}[slow.Load()]) * time.Millisecond
+	})
+	c.startShop("-env", "UPSTREAM=http://"+upstream)
+	c.nodes[0].Must("start", "-n", "other", "-i", "4", "-settle", "0", "-env", "PORT=3001", "-env", "SUBSCRIBE=http://"+upstream,
+		lab.App(c.t, "slowable.js"))
+	return c.startLoad(3000, 5, "/"), slow.Store, "wait for " + upstream + ", which responds after about"
+}
+
 // No request ends while the service hangs.
 func hungService(port int, flags ...string) func(*cluster) (*load, func(bool), string) {
 	return func(c *cluster) (*load, func(bool), string) {
@@ -153,6 +165,7 @@ func TestSlowDependencies(t *testing.T) {
 	all := []scenario{{"service", api.CauseDependency, 2, slowService}}
 	if suite.Full() {
 		all = append(all, scenario{"clients", api.CauseClients, 2, slowClients},
+			scenario{"shared service", api.CauseDependency, 1, slowSharedService},
 			scenario{"hung site", api.CauseDependency, 2, hungService(80, asSite()...)},
 			scenario{"hung app", api.CauseDependency, 1, hungService(3000)},
 			scenario{"postgres and node", api.CauseDependency, 3, slowDatabaseOfNode},

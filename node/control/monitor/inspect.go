@@ -78,7 +78,7 @@ func (in *inspector) watchWorkers(ctx context.Context, q api.InspectRequest) api
 	}
 	counter, begun := in.o.Plane.Counters.Of(app), time.Now()
 	served, before := counter.Totals().Served, readScheduling(pids)
-	waits := watchConnections(ctx, pids, q.MaxWait)
+	waits, others := watchConnections(ctx, pids, q.MaxWait)
 	seconds := time.Since(begun).Seconds()
 	e := api.Evidence{Node: in.o.Cluster.Node, Workers: len(leaders), Served: float64(counter.Totals().Served-served) / seconds}
 	for thread, now := range readScheduling(pids) {
@@ -92,7 +92,8 @@ func (in *inspector) watchWorkers(ctx context.Context, q api.InspectRequest) api
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for address, w := range waits {
-		w.Address, w.Service, w.Before = address.String(), findService(listeners, address), in.background.mean(address, q.MaxWait)
+		w.Address, w.Service = address.String(), findService(listeners, address)
+		w.Before = max(in.background.mean(address, q.MaxWait)-others[address], 0) // the background is that of all programs
 		e.Waits = append(e.Waits, w)
 	}
 	return e

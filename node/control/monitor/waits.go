@@ -22,23 +22,32 @@ const (
 	pauseTime = 25 * time.Second
 )
 
-// watchConnections samples the connections of some processes, and returns those that wait by their address.
-func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) map[netip.AddrPort]api.Wait {
+// watchConnections samples the connections of some processes, and returns those that wait by their address. others is how many
+// connections of other processes have waited for these addresses at a time.
+func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) (
+	waits map[netip.AddrPort]api.Wait, others map[netip.AddrPort]float64,
+) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTime)
 	defer cancel()
 	var detector sockdiag.WaitDetector
-	waits, ours, samples := make(map[netip.AddrPort]api.Wait), make(map[uint32]bool), 0
+	waits, others = make(map[netip.AddrPort]api.Wait), make(map[netip.AddrPort]float64)
+	ours, samples := make(map[uint32]bool), 0
 	for ctx.Err() == nil {
 		begun := time.Now()
 		all, err := sockdiag.ListOutgoing()
 		if samples++; err != nil {
-			return nil
+			return nil, nil
 		}
 		waiting := slices.DeleteFunc(detector.KeepWaiting(all), func(c sockdiag.Outgoing) bool { return c.SinceSent > maxWait })
 		findOwners(ours, waiting, pids)
 		for _, c := range waiting {
 			if w, known := waits[c.Remote]; ours[c.Inode] && (known || len(waits) < maxAddresses) {
 				waits[c.Remote] = api.Wait{Seen: w.Seen + 1, Delay: w.Delay + c.SinceSent}
+			}
+		}
+		for _, c := range waiting {
+			if _, known := waits[c.Remote]; known && !ours[c.Inode] {
+				others[c.Remote]++
 			}
 		}
 		select {
@@ -48,8 +57,9 @@ func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) ma
 	}
 	for address, w := range waits { // on average, a sample finds a wait in its middle
 		waits[address] = api.Wait{Seen: w.Seen, Now: float64(w.Seen) / float64(samples), Delay: 2 * w.Delay / time.Duration(w.Seen)}
+		others[address] /= float64(samples)
 	}
-	return waits
+	return waits, others
 }
 
 // findOwners notes for each connection whether one of the processes holds it. It reads their descriptors only if one is new.
