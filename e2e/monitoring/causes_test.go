@@ -63,26 +63,28 @@ func (c *cluster) startPostgres() (ip string, setSlow func(bool)) {
 	}
 }
 
-func slowService(c *cluster) (*load, func(bool), string) {
+// startService runs an HTTP service that responds after 60 ms, or ten times as late.
+func (c *cluster) startService() (address string, setSlow func(bool)) {
 	var slow atomic.Bool
-	upstream := c.serveAfter(func() time.Duration {
+	return c.serveAfter(func() time.Duration {
 		return time.Duration(map[bool]int{true: 600, false: 60}[slow.Load()]) * time.Millisecond
-	})
+	}), slow.Store
+}
+
+func slowService(c *cluster) (*load, func(bool), string) {
+	upstream, setSlow := c.startService()
 	queue := c.serveAfter(func() time.Duration { return 500 * time.Millisecond })
 	c.startShop("-env", "UPSTREAM=http://"+upstream, "-env", "SUBSCRIBE=http://"+queue)
-	return c.startLoad(3000, 20, "/"), slow.Store, "wait for " + upstream + ", which responds after about"
+	return c.startLoad(3000, 20, "/"), setSlow, "wait for " + upstream + ", which responds after about"
 }
 
 // Another app always waits for the same service, with more connections than the shop.
 func slowSharedService(c *cluster) (*load, func(bool), string) {
-	var slow atomic.Bool
-	upstream := c.serveAfter(func() time.Duration {
-		return time.Duration(map[bool]int{true: 600, false: 60}[slow.Load()]) * time.Millisecond
-	})
+	upstream, setSlow := c.startService()
 	c.startShop("-env", "UPSTREAM=http://"+upstream)
 	c.nodes[0].Must("start", "-n", "other", "-i", "4", "-settle", "0", "-env", "PORT=3001", "-env", "SUBSCRIBE=http://"+upstream,
 		lab.App(c.t, "slowable.js"))
-	return c.startLoad(3000, 5, "/"), slow.Store, "wait for " + upstream + ", which responds after about"
+	return c.startLoad(3000, 5, "/"), setSlow, "wait for " + upstream + ", which responds after about"
 }
 
 // No request ends while the service hangs.

@@ -14,7 +14,7 @@ import (
 func askCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFunc) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("waits until a request is overdue")
+		t.Skip("takes 5 s, because the engine runs on epoll and the real clock; make test-all runs it")
 	}
 	s := local.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Counter: counter})
 	if handler != nil {
@@ -37,6 +37,7 @@ func askCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFu
 func TestStreamThatBeginsLateDoesNotHang(t *testing.T) {
 	counter := new(stats.Counter)
 	askCountedSite(t, counter, func(w http.ResponseWriter, r *http.Request) {
+		// This polls, because a counter signals nothing. The client's deadline ends it.
 		for look := time.Tick(20 * time.Millisecond); counter.Totals().Overdue == 0 && r.Context().Err() == nil; {
 			<-look
 		}

@@ -113,9 +113,12 @@ func hasResponse(r *stats.Requests) bool {
 
 // judgeFirstRequests finds an app that has hung since its start, or since that of this node. It has no usual time to compare with.
 func (d *Detector) judgeFirstRequests(newest *stats.Requests) Verdict {
-	if d.unanswered, d.unansweredSteps = d.unanswered+newest.Overdue, d.unansweredSteps+1; d.hanging+newest.Overdue == 0 {
+	if d.hanging+newest.Overdue == 0 {
 		d.unanswered, d.unansweredSteps = 0, 0
+		return Verdict{}
 	}
+	d.unanswered += newest.Overdue
+	d.unansweredSteps++
 	if d.unansweredSteps < firstResponseSteps || d.unanswered < minSlowRequests {
 		return Verdict{}
 	}
