@@ -56,7 +56,7 @@ var (
 	manualNotes   = regexp.MustCompile(`\s+#.*|\s{3,}.*`)
 )
 
-// manualCommands are the command lines that a page shows, but for those of blocks that are said to be for servers of one's own.
+// manualCommands are the command lines that a page shows, but for the block that sets up a server, which TestTutorial runs.
 func manualCommands(page string) (out []string) {
 	kind, before := "", "" // before is the last line of text
 	for line := range strings.SplitSeq(page, "\n") {

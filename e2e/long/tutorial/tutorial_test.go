@@ -55,6 +55,8 @@ func TestTutorial(t *testing.T) {
 			w.follow(blocks[i-1])
 		}
 	}
+	w.changeDatabasePassword()
+	w.addServerByHand()
 }
 
 // followReadme uses the three servers up: the README's first screen shows a first deploy to such a cluster.

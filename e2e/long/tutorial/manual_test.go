@@ -1,0 +1,43 @@
+package tutorial
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// These commands of other pages need what only the tutorial's world has: systemd, and a shop with a database.
+
+// changeDatabasePassword takes its two SQL statements from the page about deploys.
+func (w *world) changeDatabasePassword() {
+	page, err := os.ReadFile("../../../docs/deploy.md")
+	statements := regexp.MustCompile("`((?:create|alter) user [^`]+)`").FindAllStringSubmatch(string(page), -1)
+	if err != nil || len(statements) != 2 {
+		w.t.Fatalf("the page has the statements %q, want two: %v", statements, err)
+	}
+	const psql = ` | ssh root@web-1 'cd /; runuser -u postgres -- psql -v ON_ERROR_STOP=1'`
+	w.follow(block{code: `echo "` + strings.Replace(statements[0][1], "...", "second", 1) + `"` + psql, output: "CREATE ROLE"})
+	w.follow(block{code: "DATABASE_URL=postgres://shop2:second@127.0.0.1/shop meshnode change shop -secret-env DATABASE_URL"})
+	w.follow(block{code: `echo "` + statements[1][1] + `"` + psql, output: "ALTER ROLE"})
+	// New workers have no connection from before the first user was locked.
+	w.follow(block{code: "meshnode reload shop\ncurl https://shop.example.com/", output: "We sell Coffee and Tea"})
+}
+
+// addServerByHand sets up an empty web-2 as the page about servers says.
+func (w *world) addServerByHand() {
+	blocks := readBlocks(w.t, "../../../docs/servers.md")
+	i := slices.IndexFunc(blocks, func(b block) bool { return strings.Contains(b.before, "As root on every server") })
+	if i < 0 {
+		w.t.Fatal("the page has no commands for root on every server")
+	}
+	w.bootServer(2)
+	w.await("ssh root@web-2 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends nodejs npm'")
+	w.await("scp ~/meshnode-linux root@web-2:/usr/local/bin/meshnode")
+	for command := range strings.Lines(blocks[i].code) {
+		command = strings.Replace(strings.TrimSpace(command), "mk1-...", "$(cat ~/cluster.key)", 1)
+		w.follow(block{code: `ssh root@web-2 "` + command + `"`})
+	}
+	w.await("meshnode members | grep 'web-2 .* alive'")
+	w.await("ssh root@web-2 'pgrep -u meshnode -f server.js'")
+}
