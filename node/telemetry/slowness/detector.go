@@ -15,8 +15,6 @@ const step = 5 * time.Second
 const (
 	// Memories of the baselines, in steps: half an hour with requests, and two minutes.
 	usualSteps, recentSteps = 360, 24
-	// lag is the age of a step when it enters the baselines: the beginning of a slow time must not.
-	lag = 2
 	// A baseline needs so many steps and requests, and a verdict so many requests.
 	minSteps, minUsual, minRequests = 2.5, 30, 16
 	// minSlowRequests keeps chance from making an app with few requests slow.
@@ -54,6 +52,7 @@ type Detector struct {
 
 	suspicious, calm int // steps in a row
 	slow             int // steps since it has become slow; 0 = it is not
+	unlearned        int // the newest steps, which are yet to enter the baselines
 
 	last    Verdict
 	hanging uint64 // overdue requests that have not ended
@@ -89,10 +88,23 @@ func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
 	case d.suspicious >= 2 && hasCause, d.suspicious >= 3 && !v.NeedsCause:
 		d.slow = d.suspicious
 	}
-	if len(steps) > lag && d.hasResponded && d.slow == 0 && (d.calm > lag || d.suspicious > Steps) {
-		d.learn(&steps[lag])
+	if d.unlearned = min(d.unlearned+1, len(steps)); !d.hasResponded || d.slow > 0 || v.Share > 0 && d.suspicious <= Steps {
+		d.unlearned = 0
+	}
+	// A step is learned when no verdict looks at it any more. Else the beginning of a slow time would become usual, and hide the rest.
+	for judged := min(countJudged(steps), Steps-1); d.unlearned > judged; d.unlearned-- {
+		d.learn(&steps[d.unlearned-1])
 	}
 	return v
+}
+
+// countJudged returns how many of the newest steps a verdict looks at: two, or more until they have enough requests.
+func countJudged(steps []stats.Requests) (length int) {
+	for requests := uint64(0); length < min(len(steps), Steps) && (length < 2 || requests < minRequests); length++ {
+		known := steps[length].Known()
+		requests += known.CountFrom(0)
+	}
+	return length
 }
 
 // learn adds a step to the baselines, unless many of its requests have failed: errors come much sooner or later than responses.
@@ -148,12 +160,11 @@ func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
 // compare looks for requests that have moved from their usual times to much longer ones.
 func (d *Detector) compare(steps []stats.Requests) Verdict {
 	var window stats.Requests
-	var known stats.Histogram
-	length := 0
-	for ; length < min(len(steps), Steps) && (length < 2 || known.CountFrom(0) < minRequests); length++ {
-		window.Add(&steps[length])
-		known = window.Known()
+	length := countJudged(steps)
+	for i := range length {
+		window.Add(&steps[i])
 	}
+	known := window.Known()
 	count := float64(known.CountFrom(0))
 	if count < minRequests || d.usual.steps < minSteps || d.usual.total() < minUsual {
 		return Verdict{}
@@ -172,7 +183,7 @@ func (d *Detector) compare(steps []stats.Requests) Verdict {
 	if v.Takes > stats.OverdueTime { // they may hang since the beginning
 		v.Longest, v.Ongoing = time.Duration(max(d.suspicious, d.slow)+length+2)*step, true
 	}
-	if v.Share < stayShare || v.Takes < minSlow {
+	if v.Share < stayShare || v.Takes < minSlow || length > 2 && hasRecovered(steps[:length], v.Takes, slow, count) {
 		return Verdict{}
 	} else if d.slow > 0 {
 		return v
@@ -191,4 +202,19 @@ func (d *Detector) compare(steps []stats.Requests) Verdict {
 		v.NeedsCause = !allHaveMoved
 	}
 	return v
+}
+
+// hasRecovered reports whether the newest steps have more quick requests in a row than chance explains. With few requests, the
+// steps of a verdict reach back for up to a minute.
+func hasRecovered(steps []stats.Requests, takes time.Duration, slow, all float64) bool {
+	quick := 0.0
+	for i := range steps {
+		known := steps[i].Known()
+		if known.CountFrom(stats.BucketOf(takes*2/5)) > 0 {
+			break
+		}
+		quick += float64(known.CountFrom(0))
+	}
+	chanceOfQuick := max(1-slow/(all-quick), 0.1)
+	return math.Pow(chanceOfQuick, quick) < 0.005
 }

@@ -296,3 +296,25 @@ func TestAppThatHangsFromItsStart(t *testing.T) {
 		}
 	}
 }
+
+// A verdict looks back until it has enough requests, which is up to a minute if they are few.
+func TestSlowTimeWithFewRequestsIsFoundAndEndsSoon(t *testing.T) {
+	s := newSimulation(1)
+	s.hasCause = true
+	run := func(steps int, took time.Duration) (slow bool) {
+		for range steps {
+			s.counter.Count(200, 0, took, 0)
+			s.counter.Count(200, 0, took, 0)
+			slow = s.endStep()
+		}
+		return slow
+	}
+	if run(60, 20*time.Millisecond) || !run(7, time.Second) {
+		t.Fatal("it is slow too soon, or not after 14 slow requests")
+	}
+	for step := range 20 {
+		if run(1, 20*time.Millisecond) && step >= calmSteps {
+			t.Fatalf("it is slow in step %d of the recovery", step)
+		}
+	}
+}
