@@ -9,7 +9,6 @@ import (
 	"meshnode/balancer"
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/control/events"
 )
 
 // openGossip opens gossip on the peer port and starts to follow it.
@@ -73,9 +72,7 @@ func (n *Node) refreshMembers() {
 			n.plane.Loads.Gone(name)
 		}
 	}
-	for _, e := range events.DescribeMembers(n.cluster.Members(), now, n.s.Node) {
-		n.insights.Events.Record(e)
-	}
+	n.insights.Events.RecordMembers(n.cluster.Members(), now)
 	n.cluster.SetMembers(now)
 	n.control.MembersChanged()
 	n.plane.Balancer.Attend(time.Now()) // who gets a vote depends on who is heard at this moment

@@ -227,7 +227,7 @@ func (n *Node) open(ctx context.Context, after *join.YieldError) error {
 	n.closeLater("peer port", n.cluster.Mux.Close)
 	n.insights = control.NewInsights(n.dir.Path(events.FileName), n.cluster, n.log)
 	n.closeLater("events", n.insights.Events.Close)
-	n.insights.Events.Record(api.Event{Kind: "server", Text: fmt.Sprintf("the node of %s has started, version %s", n.s.Node, n.o.Version)})
+	n.insights.Events.RecordStart(n.o.Version)
 	for _, step := range []func(context.Context) error{n.openStore, n.openAddresses, n.openPlane, n.openGossip, n.openPeers, n.openLoops, n.openHTTP, n.openOperators} {
 		if err := step(ctx); err != nil {
 			return err
@@ -246,7 +246,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
-		Changed: n.reportSoon, OnExit: n.insights.AddExit,
+		Changed: n.reportSoon, OnExit: n.insights.AddExit, OnStandby: n.insights.AddStandby,
 		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
 		Located: files.Located, Files: files, Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified,

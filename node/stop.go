@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"meshnode/node/dataplane"
@@ -30,6 +31,9 @@ func forwardDrain(apps spec.Apps) time.Duration {
 func (n *Node) drain() { n.life.drain.Do(n.finish) }
 
 func (n *Node) finish() {
+	var announcing sync.WaitGroup
+	defer announcing.Wait()
+	announcing.Go(func() { n.insights.Events.RecordStop(context.Background()) })
 	n.addresses.Leave()
 	n.cluster.Draining.Store(true)
 	apps := n.cluster.State().Apps

@@ -15,6 +15,9 @@ function compute(ms) {
 // A subscription always waits, and is never the cause.
 if (process.env.SUBSCRIBE) (async () => { for (;;) await ask(process.env.SUBSCRIBE).catch(() => sleep(1000)); })();
 
+// A background worker asks the database every POLL ms, whether it responds or not.
+if (process.env.POLL) setInterval(() => pool.query('select pg_sleep(seconds) from speed').catch(() => {}), Number(process.env.POLL));
+
 http.createServer(async (req, res) => {
   const query = new URL(req.url, 'http://app').searchParams;
   try {

@@ -37,8 +37,32 @@ func (c *cluster) startShop(flags ...string) {
 	c.nodes[0].Must("start", append([]string{"-n", "shop", "-i", "1", "-settle", "0"}, append(flags, lab.App(c.t, "slowable.js"))...)...)
 }
 
-// startPostgres runs a database on a host of its own, whose one query takes 10 ms, or ten times as long.
-func (c *cluster) startPostgres() (ip string, setSlow func(bool)) {
+// postgres is a database whose one query takes 10 ms.
+type postgres struct {
+	t    *testing.T
+	ip   string
+	psql []string
+}
+
+func (p postgres) run(sql string) {
+	p.t.Helper()
+	if out, err := exec.Command(p.psql[0], append(p.psql[1:], "-c", sql)...).CombinedOutput(); err != nil {
+		p.t.Fatal(err, string(out))
+	}
+}
+
+// setSlow makes the query take ten times as long.
+func (p postgres) setSlow(slow bool) {
+	p.run("update speed set seconds = " + map[bool]string{true: "0.1", false: "0.01"}[slow])
+}
+
+// setLocked holds the query's table, as a long migration does. A prepared transaction keeps its lock without a session.
+func (p postgres) setLocked(locked bool) {
+	p.run(map[bool]string{true: "begin; lock table speed; prepare transaction 'lock'", false: "rollback prepared 'lock'"}[locked])
+}
+
+// startPostgres runs the database on a host of its own.
+func (c *cluster) startPostgres() postgres {
 	t := c.t
 	t.Helper()
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
@@ -50,17 +74,13 @@ func (c *cluster) startPostgres() (ip string, setSlow func(bool)) {
 	fixture.RunShell(t, dir, "chmod o+x .. && chown postgres . && "+control+"initdb -o '-A trust -N' && echo host all all all trust "+
 		">>data/pg_hba.conf")
 	if out, err := host.Command("sh", "-c",
-		fmt.Sprintf(`cd %s; %s start -l log -o "-h '*' -k %[1]s"`, dir, control)).CombinedOutput(); err != nil {
+		fmt.Sprintf(`cd %s; %s start -l log -o "-h '*' -k %[1]s -c max_prepared_transactions=1"`, dir, control)).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
 	t.Cleanup(func() { _ = exec.Command("sh", "-c", control+"stop -m immediate").Run() })
-	sql := func(text string) {
-		fixture.RunShell(t, dir, fmt.Sprintf("%s/psql -h %s -U postgres -qc '%s'", found[0], dir, text))
-	}
-	sql("create table speed as select 0.01 as seconds")
-	return host.IP, func(slow bool) {
-		sql("update speed set seconds = " + map[bool]string{true: "0.1", false: "0.01"}[slow])
-	}
+	db := postgres{t: t, ip: host.IP, psql: []string{found[0] + "/psql", "-h", dir, "-U", "postgres"}}
+	db.run("create table speed as select 0.01 as seconds")
+	return db
 }
 
 // startService runs an HTTP service that responds after 60 ms, or ten times as late.
@@ -103,9 +123,18 @@ func hungService(port int, flags ...string) func(*cluster) (*load, func(bool), s
 }
 
 func slowDatabaseOfNode(c *cluster) (*load, func(bool), string) {
-	ip, setSlow := c.startPostgres()
-	c.startShop("-env", "PGHOST="+ip)
-	return c.startLoad(3000, 30, "/"), setSlow, ip + ":5432 (PostgreSQL), which responds after about"
+	db := c.startPostgres()
+	c.startShop("-env", "PGHOST="+db.ip)
+	return c.startLoad(3000, 30, "/"), db.setSlow, db.ip + ":5432 (PostgreSQL), which responds after about"
+}
+
+// A background worker uses the database too. Their pools are soon full, and further requests wait inside the workers.
+func lockedDatabase(c *cluster) (*load, func(bool), string) {
+	db := c.startPostgres()
+	c.startShop(asSite("-env", "PGHOST="+db.ip)...)
+	c.nodes[0].Must("start", "-n", "other", "-i", "1", "-settle", "0", "-env", "PORT=3001", "-env", "PGHOST="+db.ip, "-env", "POLL=200",
+		lab.App(c.t, "slowable.js"))
+	return c.startLoad(80, 6, "/"), db.setLocked, "its workers wait for " + db.ip + ":5432 (PostgreSQL)"
 }
 
 // The workers are always busy then, and each sends its next query in the moment of the last answer.
@@ -113,13 +142,13 @@ func slowDatabaseOfPython(c *cluster) (*load, func(bool), string) {
 	if exec.Command("/usr/bin/python3", "-c", "import gunicorn, psycopg2").Run() != nil {
 		c.t.Skip("needs: apt-get install gunicorn python3-psycopg2")
 	}
-	ip, setSlow := c.startPostgres()
-	c.nodes[0].Must("start", "-n", "db", "-port", "127.0.0.1:5432", "-connect", ip+":5432", "-settle", "0")
+	db := c.startPostgres()
+	c.nodes[0].Must("start", "-n", "db", "-port", "127.0.0.1:5432", "-connect", db.ip+":5432", "-settle", "0")
 	c.nodes[0].Must("start", append(asSite("-n", "shop", "-i", "1", "-settle", "0", "-env", "PGHOST=127.0.0.1", "-env",
 		"PYTHONDONTWRITEBYTECODE=1",
 		"-cwd", filepath.Dir(lab.App(c.t, "slowable.py")), "-mode", "port"), "sh", "--", "-c",
 		"exec gunicorn -b 127.0.0.1:$PORT slowable:app")...)
-	return c.startLoad(80, 20, "/"), setSlow, "the service db at 127.0.0.1:5432, which responds after about"
+	return c.startLoad(80, 20, "/"), db.setSlow, "the service db at 127.0.0.1:5432, which responds after about"
 }
 
 func heavyComputation(c *cluster) (*load, func(bool), string) {
@@ -170,6 +199,7 @@ func TestSlowDependencies(t *testing.T) {
 			scenario{"shared service", api.CauseDependency, 1, slowSharedService},
 			scenario{"hung site", api.CauseDependency, 2, hungService(80, asSite()...)},
 			scenario{"hung app", api.CauseDependency, 1, hungService(3000)},
+			scenario{"locked postgres", api.CauseDependency, 2, lockedDatabase},
 			scenario{"postgres and node", api.CauseDependency, 3, slowDatabaseOfNode},
 			scenario{"postgres and python", api.CauseDependency, 2, slowDatabaseOfPython}, scenario{"queue", api.CauseQueue, 1, fullQueue})
 	}

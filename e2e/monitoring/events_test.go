@@ -5,9 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 	"meshnode/node/api"
@@ -67,4 +69,39 @@ func TestEventsOfANight(t *testing.T) {
 			t.Errorf("the webhook's URL is in:\n%s", text)
 		}
 	}
+}
+
+func TestEventsOfAStopAndAFailover(t *testing.T) {
+	lab.Beside(t)
+	c := startCluster(t, 3)
+	first, stopped := c.nodes[0], c.nodes[2]
+	primaries := t.TempDir()
+	fixture.WriteFile(t, primaries+"/h1", "")
+	for _, n := range c.nodes[:2] {
+		first.Must("drain", n.Name) // so that the queue begins on the server that stops
+	}
+	first.Must("start", "-n", "queue", "-total", "1", "-settle", "0", "sleep", "--", "1000")
+	for _, n := range c.nodes[:2] {
+		first.Must("drain", "-undo", n.Name)
+	}
+	first.Must("start", "-n", "db", "-i", "1", "-settle", "0", "-serves", "test -e "+primaries+"/$MESHNODE_NODE",
+		"-mode", "port", "-port", "127.0.0.1:5000", lab.App(t, "slowable.js"))
+	if err := os.Rename(primaries+"/h1", primaries+"/h2"); err != nil {
+		t.Fatal(err)
+	}
+	first.Run("start", "-n", "report", "-total", "1", "-no-autorestart", "-settle", "0", "false")
+	stopped.Signal(syscall.SIGTERM)
+	for _, text := range []string{"db/0 on h1 is on standby: ", "db/0 on h2 serves", "the node of h3 is stopping", "h3 has stopped",
+		"queue moves from h3 to h", "has failed: exited with code 1\n"} {
+		suite.AwaitOutput(t, first, text, "events")
+	}
+	if out := first.Must("events").Out; strings.Contains(out, "h3 has failed") || strings.Contains(out, "db/0 on h1 serves") {
+		t.Errorf("an orderly stop or start is told as trouble:\n%s", out)
+	}
+
+	stopped.Kill()
+	stopped.Restart()
+	suite.AwaitOutput(t, first, "h1 reaches h3 again", "events")
+	stopped.Kill()
+	suite.AwaitOutput(t, first, "h3 has failed", "events")
 }

@@ -35,6 +35,11 @@ func (i *Insights) AddExit(x supervisor.Exit) {
 	i.Events.Record(events.DescribeExit(x, i.node))
 }
 
+// AddStandby takes a change of whether a worker serves. It does not block.
+func (i *Insights) AddStandby(w supervisor.Worker, reason string) {
+	i.Events.Record(events.DescribeStandby(w, reason, i.node))
+}
+
 func (i *Insights) connect(b base, all *overview) {
 	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.o.Sampler, Changed: i.Events.Alert})
 	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared, AppSecrets: b.keys.Secrets,

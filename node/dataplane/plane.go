@@ -40,6 +40,8 @@ type Options struct {
 	Changed func()
 	// OnExit is told of every end of a worker. It does not block.
 	OnExit func(supervisor.Exit)
+	// OnStandby is supervisor.ServiceHooks.OnStandby.
+	OnStandby func(w supervisor.Worker, reason string)
 	// Vacant reports whether no worker of any server listens on a key of an app; false as well where that cannot be told.
 	Vacant func(ctx context.Context, app, key string) bool
 	// Located is a text of an app with the paths of its files on this server.

@@ -107,6 +107,7 @@ func serviceHooks(r *routes) supervisor.ServiceHooks {
 		}
 		return out
 	}}
+	hooks.OnStandby = r.o.OnStandby
 	if board := r.o.Primaries; board != nil {
 		hooks.Isolated = board.IsIsolated
 		hooks.Arbiter = func(w supervisor.Worker) serves.Arbiter { return board.NewArbiter(w.App, w.ID) }

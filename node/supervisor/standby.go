@@ -37,6 +37,8 @@ type ServiceHooks struct {
 	Listeners func(app string) []netip.AddrPort // Listeners are the addresses that the node has open for an app.
 	Isolated  func(app string) bool             // Isolated is serves.Options.Isolated.
 	Arbiter   func(Worker) serves.Arbiter       // Arbiter returns one for a worker with Service.OnePrimary.
+	// OnStandby is called when a ready worker goes on standby, and without a reason when it leaves it. It must not block.
+	OnStandby func(w Worker, reason string)
 }
 
 // Checks is the state of a worker's checks, which the data path shares.
@@ -126,6 +128,7 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 	}
 	o.Former = p.record().Serving
 	o.Report = func(state serves.State) {
+		w.announce(state)
 		w.keep(state)
 		if p.sup.o.setLastResort(p.Worker, &checks.doubted, state.LastResort) && state.Doubt != "" {
 			w.slot.log.Warn("worker keeps serving while no other instance does", "reason", state.Doubt)
@@ -144,6 +147,14 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 	// The external program outlives its placeholder. After a hand-over the placeholder is still there.
 	if p.spec.Health.Service.Connect != "" && p.life.over.Load() && checks.Serves.Reset() {
 		o.OnReset()
+	}
+}
+
+// announce reports a failover, but not what follows from the worker's start or stop. It comes before keep.
+func (w standbyWatch) announce(state serves.State) {
+	kept, report := w.p.record(), w.p.sup.o.Service.OnStandby
+	if report != nil && kept.Ready && !w.p.asked.Load() && (kept.Serving == nil) == (state.Standby == "") {
+		report(w.p.Worker, state.Standby)
 	}
 }
 

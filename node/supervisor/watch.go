@@ -254,7 +254,7 @@ func (p *process) lastWord() Exit {
 		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.life.replaced, p.life.replaced
 	case p.retiring:
 		e.Reason += ", asked to stop"
-	case !p.ready && !p.worked():
+	case !p.ready && !p.worked() && (p.mustServe() || !p.stays()): // a job has nothing to be ready for
 		e.Reason += " before it was ready"
 	}
 	if e.Cause.Finished = !p.retiring && p.worked(); p.retiring || e.Cause.Finished {

@@ -3,7 +3,9 @@ package events
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +35,9 @@ func DescribeChange(before, now *spec.Cluster) (out []api.Event) {
 	}
 	for _, name := range now.ChangedApps(before) {
 		if e := describeApp(before.Apps.Named(name), now, name); e.Text != "" && (!deployed[name] || isHalted(now, name)) {
+			out = append(out, e)
+		}
+		if e := describeMove(before.Apps.Named(name), now, name); e.Text != "" {
 			out = append(out, e)
 		}
 	}
@@ -106,6 +111,38 @@ func describeApp(old spec.App, now *spec.Cluster, name string) api.Event {
 	return e
 }
 
+// describeMove returns an event without a text unless one server has got workers that another one had.
+func describeMove(old spec.App, now *spec.Cluster, name string) api.Event {
+	app := now.Apps.Named(name)
+	from, to := listGains(app.Placed, old.Placed), listGains(old.Placed, app.Placed)
+	if from == "" || to == "" || app.Created != old.Created {
+		return api.Event{}
+	}
+	subject := "workers of " + name + " move"
+	if app.Placement.Total == 1 {
+		subject = name + " moves"
+	}
+	return api.Event{ID: fmt.Sprintf("move/%.8s/%s/%d", now.ID, name, app.Modified), Kind: "app", App: name,
+		Text: subject + " from " + from + " to " + to}
+}
+
+// listGains names the servers that have more workers than before.
+func listGains(before, now map[string]int) string {
+	servers := slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(server string) bool { return now[server] <= before[server] })
+	return strings.Join(servers, ", ")
+}
+
+// DescribeStandby returns the event of a worker that has gone on standby for a reason, or serves again without one.
+func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
+	e := api.Event{Kind: "worker", App: w.App, Text: fmt.Sprintf("%s/%d on %s ", w.App, w.Slot, node)}
+	if reason == "" {
+		e.Text += "serves"
+	} else {
+		e.Text, e.Severity = e.Text+"is on standby: "+reason, api.SeverityWarning
+	}
+	return e
+}
+
 // DescribeExit returns an event without a text for a worker that was stopped as an operator has asked.
 func DescribeExit(x supervisor.Exit, node string) api.Event {
 	e, worker := api.Event{Kind: "worker", App: x.App, Severity: api.SeverityWarning}, fmt.Sprintf("%s/%d on %s", x.App, x.Slot, node)
@@ -121,8 +158,8 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 	return e
 }
 
-// DescribeMembers returns what has become of the other servers. Of the servers that see it, only the first by name says so.
-func DescribeMembers(before, now map[string]mesh.Member, self string) (out []api.Event) {
+// describeMembers returns what has become of the other servers. Of the servers that see it, only the first by name says so.
+func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(node string) bool) (out []api.Event) {
 	up, all := 0, 0
 	for _, m := range now {
 		if m.Status.Up() {
@@ -141,6 +178,8 @@ func DescribeMembers(before, now map[string]mesh.Member, self string) (out []api
 			continue
 		case m.Status == mesh.Left:
 			e.Text = name + " has left the cluster"
+		case m.Status == mesh.Failed && wasStopping(name):
+			e.Text, e.Severity = name+" has stopped", api.SeverityWarning
 		case m.Status == mesh.Failed && 2*up >= all:
 			e.Text, e.Severity = name+" has failed", api.SeverityCritical
 		case m.Status == mesh.Failed: // this server may be the one that is cut off

@@ -83,3 +83,27 @@ func TestChangesOfCertificates(t *testing.T) {
 		}
 	}
 }
+
+func TestMovesOfWorkers(t *testing.T) {
+	placed := func(index uint64, total int, servers map[string]int) *spec.Cluster {
+		c := clusterWith(index, 1, false)
+		app := c.Apps.Named("web")
+		app.Placement.Total, app.Placed = total, servers
+		c.Apps = c.Apps.With("web", app)
+		return c
+	}
+	for _, c := range []struct {
+		total       int
+		before, now map[string]int
+		want        string
+	}{
+		{1, map[string]int{"h1": 1}, map[string]int{"h2": 1}, "web moves from h1 to h2"},
+		{4, map[string]int{"h1": 2, "h2": 1, "h3": 1}, map[string]int{"h2": 2, "h3": 2}, "workers of web move from h1 to h2, h3"},
+		{2, map[string]int{"h1": 1}, map[string]int{"h1": 1, "h2": 1}, ""},
+		{1, nil, map[string]int{"h1": 1}, ""},
+	} {
+		if got := textOf(DescribeChange(placed(1, c.total, c.before), placed(2, c.total, c.now))); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}

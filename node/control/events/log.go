@@ -136,6 +136,9 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 	}
 	out, seen := []api.Event{}, make(map[group]bool)
 	for _, e := range slices.Backward(keepNewest(all, len(all))) {
+		if e.Kind == api.EventFinding && api.ParseKey(e.Finding).Code == api.FindingServer { // an event about the server has said it
+			continue
+		}
 		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[groupOf(e)] {
 			out, seen[groupOf(e)] = append(out, e), e.Kind == "worker" || e.Kind == "job"
 		}

@@ -65,11 +65,23 @@ func TestOneServerTellsOfAnother(t *testing.T) {
 		{members(down, up, up), members(up, up, up), "b", "b reaches a again, after 0s"}, {members(up), members(up, up), "a", ""},
 	} {
 		got := ""
-		for _, e := range DescribeMembers(c.before, c.now, c.self) {
+		for _, e := range describeMembers(c.before, c.now, c.self, func(string) bool { return false }) {
 			got += e.Text
 		}
 		if got != c.want {
 			t.Errorf("%s says %q, want %q", c.self, got, c.want)
 		}
+	}
+}
+
+func TestOverviewTellsOfAFailedServerOnce(t *testing.T) {
+	l, key := OpenLog(filepath.Join(t.TempDir(), FileName)), api.Warning{Code: api.FindingServer, Subject: "a"}.Key()
+	l.Add(api.Event{ID: "1", Kind: "server", Text: "a has failed"})
+	l.Add(api.Event{ID: "2", Kind: api.EventFinding, Finding: key, Text: "a (10.0.0.1:7946) has failed"})
+	if got := textOf(l.List(api.EventQuery{Lines: 10, Overview: true})); got != "a has failed" {
+		t.Error(got)
+	}
+	if all := l.List(api.EventQuery{Lines: 10}); len(all) != 2 {
+		t.Errorf("the whole list has %+v", all)
 	}
 }

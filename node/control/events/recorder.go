@@ -62,11 +62,15 @@ func signal(c chan struct{}) {
 
 // Record notes that something has happened now. Events that several servers see have one ID; others need none. It does not block.
 func (r *Recorder) Record(e api.Event) {
-	e.ID, e.Node, e.Time = cmp.Or(e.ID, rand.Text()[:16]), r.cluster.Node, cmp.Or(e.Time, time.Now().UTC())
-	if e.Text != "" && r.Add(e) {
+	if e = r.stamp(e); e.Text != "" && r.Add(e) {
 		signal(r.wake)
 		r.announce(e)
 	}
+}
+
+func (r *Recorder) stamp(e api.Event) api.Event {
+	e.ID, e.Node, e.Time = cmp.Or(e.ID, rand.Text()[:16]), r.cluster.Node, cmp.Or(e.Time, time.Now().UTC())
+	return e
 }
 
 func (r *Recorder) announce(e api.Event) {
