@@ -73,8 +73,8 @@ func (c *cluster) startPostgres() postgres {
 	control := fmt.Sprintf("runuser -u postgres -- %s/pg_ctl -D %s/data -s ", found[0], dir)
 	fixture.RunShell(t, dir, "chmod o+x .. && chown postgres . && "+control+"initdb -o '-A trust -N' && echo host all all all trust "+
 		">>data/pg_hba.conf")
-	if out, err := host.Command("sh", "-c",
-		fmt.Sprintf(`cd %s; %s start -l log -o "-h '*' -k %[1]s -c max_prepared_transactions=1"`, dir, control)).CombinedOutput(); err != nil {
+	start := fmt.Sprintf(`cd %s; %s start -l log -o "-h '*' -k %[1]s -c max_prepared_transactions=1"`, dir, control)
+	if out, err := host.Command("sh", "-c", start).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
 	t.Cleanup(func() { _ = exec.Command("sh", "-c", control+"stop -m immediate").Run() })
