@@ -65,6 +65,8 @@ type Slowness struct {
 	Takes time.Duration `json:"takes"` // the median of the slow requests
 	Usual time.Duration `json:"usual"` // the median before; 0 = the app has never responded
 	Cause SlowCause     `json:"cause"`
+	// Recovering means that the last five seconds were fine.
+	Recovering bool `json:"recovering,omitempty"`
 }
 
 // SlowCause says why an app is slow. The zero value means that the evidence is unclear.

@@ -108,6 +108,7 @@ func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 // appFindings returns what the servers warn of, and what their reports together say of some apps.
 func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api.AppStatus) []api.Warning {
 	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state), standbyWarnings(all, state.Apps))
+	monitor.ExplainHungWorkers(out, all)
 	for _, app := range apps {
 		if app.Requests != nil && !app.Stopped {
 			out = append(out, monitor.FindProblems(all, app, time.Now())...)

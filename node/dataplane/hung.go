@@ -47,7 +47,7 @@ func (p *Plane) hungWarnings() []api.Warning {
 			continue
 		}
 		remedy := "connections go to others, where there are any; if it does not go on by itself, see: meshnode logs " + api.Word(h.App)
-		out = append(out, api.Warning{Code: "worker_hung", App: h.App,
+		out = append(out, api.Warning{Code: api.FindingWorkerHung, App: h.App,
 			What: fmt.Sprintf("%s/%s on %s hangs for %s: %s", h.App, h.Worker, p.cluster.Node,
 				time.Duration(h.For*float64(time.Second)).Round(time.Second), h.Reason), Remedy: remedy})
 	}

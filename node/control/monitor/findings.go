@@ -16,6 +16,8 @@ import (
 // minShare is the share of an app's requests in the whole cluster that must be slow. One server with a few requests is not enough.
 const minShare = 0.1
 
+const dependencyRemedy = "look there first, at its load and at what the app asks of it; more workers would not help"
+
 // Summarize returns an app's requests on all servers, or nil if none has counted any.
 func Summarize(servers map[string]api.LocalStatus, app string) *api.Traffic {
 	var all stats.Requests
@@ -83,14 +85,16 @@ func FindProblems(servers map[string]api.LocalStatus, app api.AppStatus, now tim
 
 func mergeSlowness(servers map[string]api.LocalStatus, app string) (s *spread, worst api.Slowness) {
 	var causes []api.SlowCause
+	recovering := true
 	for _, l := range servers {
 		if slow := l.Traffic[app].Slow; slow != nil {
+			recovering = recovering && slow.Recovering
 			if causes = append(causes, slow.Cause); slow.Affected >= worst.Affected {
 				worst = *slow
 			}
 		}
 	}
-	s, worst.Cause = &spread{}, agreeOnCause(causes)
+	s, worst.Cause, worst.Recovering = &spread{}, agreeOnCause(causes), recovering
 	for _, node := range slices.Sorted(maps.Keys(servers)) {
 		t := servers[node].Traffic[app]
 		known := t.Recent.Known()
@@ -153,18 +157,20 @@ func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
 	if worst.Usual == 0 {
 		usual = "it has not responded to any of them"
 	}
-	w.What = fmt.Sprintf("%s is slow%s: %.0f %% of its requests take %s, and %s", app, s.where(), 100*s.share(), takes, usual)
+	state, delay := s.where(), ", which responds after about "+api.FormatLatency(cause.Delay)
+	if worst.Recovering { // the delay was measured before
+		state, delay = ", but recovering", ""
+	} else if cause.Delay > 2*stats.OverdueTime {
+		delay = ", which has not responded for " + api.FormatLatency(cause.Delay/2)
+	}
+	w.What = fmt.Sprintf("%s is slow%s: %.0f %% of its requests take %s, and %s", app, state, 100*s.share(), takes, usual)
 	if worst.Takes >= time.Second && s.share() >= 0.5 {
 		w.Severity = api.SeverityCritical
 	}
-	responds := "responds after about " + api.FormatLatency(cause.Delay)
-	if cause.Delay > 2*stats.OverdueTime {
-		responds = "has not responded for " + api.FormatLatency(cause.Delay/2)
-	}
 	switch cause.Kind {
 	case api.CauseDependency:
-		w.What += fmt.Sprintf("; its workers wait for %s, which %s", nameAddress(cause), responds)
-		w.Remedy = "look there first, at its load and at what the app asks of it; more workers would not help"
+		w.What += "; its workers wait for " + nameAddress(cause) + delay
+		w.Remedy = dependencyRemedy
 	case api.CauseCPU:
 		w.What += "; its workers are CPU-bound"
 		w.Remedy = fmt.Sprintf("if a deploy has caused it: meshnode rollback %s; else add workers where cores are free, or a server", word)
@@ -181,6 +187,19 @@ func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
 		w.Remedy = fmt.Sprintf("the cause is not clear; see what has changed: meshnode events; and: meshnode logs %s", word)
 	}
 	return w
+}
+
+// ExplainHungWorkers names the dependency that an app waits for. A worker that takes one request at a time accepts nothing meanwhile.
+func ExplainHungWorkers(findings []api.Warning, servers map[string]api.LocalStatus) {
+	for i, w := range findings {
+		if w.Code != api.FindingWorkerHung {
+			continue
+		}
+		if _, worst := mergeSlowness(servers, w.App); worst.Cause.Kind == api.CauseDependency && !worst.Recovering {
+			findings[i].What += "; the app's workers wait for " + nameAddress(worst.Cause)
+			findings[i].Remedy = dependencyRemedy
+		}
+	}
 }
 
 func nameAddress(cause api.SlowCause) string {

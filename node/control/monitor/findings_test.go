@@ -89,6 +89,30 @@ func TestSlownessIsOneFindingForTheCluster(t *testing.T) {
 	}
 }
 
+func TestRecoveringAppNamesNoDelay(t *testing.T) {
+	database := api.SlowCause{Kind: api.CauseDependency, Address: "10.0.0.9:80", Delay: time.Minute}
+	first, second := slowTraffic(100, 500*time.Millisecond, database), slowTraffic(100, 500*time.Millisecond, database)
+	first.Slow.Recovering = true
+	expectProblem(t, serversWith(first, second), "10.0.0.9:80, which has not responded for 30 s", false)
+	second.Slow.Recovering = true
+	expectProblem(t, serversWith(first, second, trafficOf(200, 0, time.Millisecond)), "shop is slow, but recovering: 50 % of its requests "+
+		"take about 500 ms, and its p50 is usually 10 ms; its workers wait for 10.0.0.9:80", false)
+}
+
+func TestHungWorkerNamesTheDependencyOfItsApp(t *testing.T) {
+	for cause, want := range map[api.SlowCause]string{
+		{Kind: api.CauseDependency, Address: "127.0.0.1:5432", Service: "db"}: "; the app's workers wait for the service db at 127.0.0.1:5432",
+		{Kind: api.CauseCPU}: "",
+	} {
+		findings := []api.Warning{{Code: api.FindingWorkerHung, App: "shop"}, {Code: api.FindingWorkerHung, App: "other"},
+			{Code: "crash_loop", App: "shop"}}
+		ExplainHungWorkers(findings, serversWith(slowTraffic(100, 5*time.Second, cause)))
+		if findings[0].What != want || findings[1].What != "" || findings[2].What != "" {
+			t.Errorf("%s: %+v", cause.Kind, findings)
+		}
+	}
+}
+
 func TestAppThatHasNeverRespondedHasNoUsualTime(t *testing.T) {
 	traffic := slowTraffic(0, 8*time.Second, api.SlowCause{})
 	traffic.Slow.Usual = 0

@@ -26,7 +26,8 @@ const (
 	// An app fails with so many 5xx responses within that time, and such a share. It recovers below half of each.
 	minFailures, failingShare = 6, 0.05
 	// A cause is checked again after so many steps, and dropped after so many diagnoses that have not confirmed it.
-	recheckSteps, maxDoubts = 3, 2
+	// Two of those can fall into the end of a slow time.
+	recheckSteps, maxDoubts = 3, 3
 	// inspected is how many servers are asked for evidence, and maxInspections for how many apps at a time.
 	inspected, maxInspections = 3, 4
 )
@@ -57,6 +58,7 @@ type appState struct {
 	counter  *stats.Counter
 	detector slowness.Detector
 	verdict  slowness.Verdict // the last suspicious one
+	ongoing  bool             // the last step was suspicious, and had slow requests
 	affected uint64
 	pids     []int // of its workers at the last step
 
@@ -168,6 +170,7 @@ func (a *appState) noteWorkers(app spec.App, pids []int) {
 
 func (a *appState) judgeSpeed(steps []stats.Requests) slowness.Verdict {
 	v := a.detector.Judge(steps, a.cause.Kind != "")
+	a.ongoing = v.Ongoing
 	switch {
 	case v.Share > 0:
 		a.verdict = v
@@ -304,7 +307,7 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 			FailedSteps: failedSteps(a.whileRunning(steps))}
 		if n := a.detector.SlowSteps(); n > 0 {
 			t.Slow = &api.Slowness{Episode: api.Episode{Age: time.Duration(n) * history.Step, Affected: a.affected, Share: a.verdict.Share},
-				Takes: a.verdict.Takes, Usual: a.verdict.Usual, Cause: a.cause}
+				Takes: a.verdict.Takes, Usual: a.verdict.Usual, Cause: a.cause, Recovering: !a.ongoing}
 		}
 		if a.failing != nil {
 			t.Failing = new(*a.failing)

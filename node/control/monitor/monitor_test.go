@@ -42,7 +42,8 @@ func TestCauseNeedsConfirmation(t *testing.T) {
 	var a appState
 	for i, c := range []struct{ found, want string }{
 		{api.CauseNeighbours, ""}, {"", ""}, {api.CauseNeighbours, ""}, {api.CauseNeighbours, api.CauseNeighbours},
-		{api.CauseCPU, api.CauseCPU}, {"", api.CauseCPU}, {api.CauseCPU, api.CauseCPU}, {"", api.CauseCPU}, {"", ""},
+		{api.CauseCPU, api.CauseCPU}, {"", api.CauseCPU}, {api.CauseCPU, api.CauseCPU}, {"", api.CauseCPU},
+		{"", api.CauseCPU}, {"", ""},
 	} {
 		if a.takeCause(api.SlowCause{Kind: c.found}); a.cause.Kind != c.want {
 			t.Errorf("after diagnosis %d, the cause is %q, want %q", i, a.cause.Kind, c.want)

@@ -48,6 +48,25 @@ func TestEachFindingIsToldOnce(t *testing.T) {
 	}
 }
 
+func TestFindingDoesNotBeginBeforeItsLastEnd(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	for name, c := range map[string]struct {
+		last api.Event
+		want time.Duration
+	}{
+		"it has ended":          {api.Event{Kind: api.EventResolved, Time: now.Add(-time.Minute)}, time.Minute},
+		"it ended long ago":     {api.Event{Kind: api.EventResolved, Time: now.Add(-2 * time.Hour)}, time.Hour},
+		"by a clock far ahead":  {api.Event{Kind: api.EventResolved, Time: now.Add(time.Hour)}, 0},
+		"it has only been told": {api.Event{Kind: api.EventFinding, Time: now.Add(-time.Minute)}, time.Hour},
+	} {
+		findings := []api.Warning{{Code: api.FindingSlow, Since: now.Add(-time.Hour)}}
+		beginAfterLastEnd(findings, map[string]api.Event{findings[0].Key(): c.last}, now)
+		if got := now.Sub(findings[0].Since); got != c.want {
+			t.Errorf("%s: it began %s ago, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestShortGapsDoNotEndAFinding(t *testing.T) {
 	begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
 	var told []string

@@ -153,3 +153,12 @@ func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
 	}
 	return last
 }
+
+// beginAfterLastEnd keeps a finding from reaching back into the one before. One server may have stayed slow between the two.
+func beginAfterLastEnd(findings []api.Warning, last map[string]api.Event, now time.Time) {
+	for i, w := range findings {
+		if end := last[w.Key()]; end.Kind == api.EventResolved && w.Since.Before(end.Time) {
+			findings[i].Since = now.Add(-max(now.Sub(end.Time), 0))
+		}
+	}
+}

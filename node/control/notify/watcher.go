@@ -130,6 +130,7 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 		return false
 	}
 	last := w.findings.resume(w.o.Events.List(all))
+	beginAfterLastEnd(status.Warnings, last, time.Now())
 	for _, f := range w.findings {
 		if newTarget && f.told && f.gone.IsZero() && f.Code != codeFailing { // else it would hear of an end without a beginning
 			w.webhook.enqueue(f.describeStart(status.Cluster))

@@ -148,13 +148,17 @@ func (d *Detector) ForgetHanging() { d.hanging = 0 }
 // holdDuringHang repeats the last verdict while requests hang and none ends. Callers that wait send nothing that could be counted.
 func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
 	d.hanging += newest.Overdue
-	d.hanging -= min(d.hanging, newest.Durations.CountFrom(stats.BucketOf(stats.OverdueTime)+1))
+	d.hanging -= min(d.hanging, countEndedHangs(newest))
 	if v.Share == 0 && d.slow > 0 && d.last.Takes > stats.OverdueTime && d.hanging > 0 && newest.Total() == 0 {
 		v = d.last
-		v.Longest += step
+		v.Longest, v.Ongoing = v.Longest+step, true
 	}
 	d.last = v
 	return v
+}
+
+func countEndedHangs(r *stats.Requests) uint64 {
+	return r.Durations.CountFrom(stats.BucketOf(stats.OverdueTime) + 1)
 }
 
 // compare looks for requests that have moved from their usual times to much longer ones.
@@ -181,7 +185,8 @@ func (d *Detector) compare(steps []stats.Requests) Verdict {
 	newest := steps[0].Known()
 	v.Ongoing = newest.CountFrom(stats.BucketOf(v.Takes*2/5)) > 0
 	if v.Takes > stats.OverdueTime { // they may hang since the beginning
-		v.Longest, v.Ongoing = time.Duration(max(d.suspicious, d.slow)+length+2)*step, true
+		v.Longest = time.Duration(max(d.suspicious, d.slow)+length+2) * step
+		v.Ongoing = v.Ongoing || d.hanging > countEndedHangs(&steps[0])
 	}
 	if v.Share < stayShare || v.Takes < minSlow || length > 2 && hasRecovered(steps[:length], v.Takes, slow, count) {
 		return Verdict{}

@@ -183,6 +183,34 @@ func TestVerdictOfPastRequestsIsNotOngoing(t *testing.T) {
 	}
 }
 
+func TestVerdictOfAHangIsOngoingUntilItsRequestsEnd(t *testing.T) {
+	s := newSimulation(1)
+	for range 20 {
+		s.send(20, s.around(0.01))
+		s.endStep()
+	}
+	for range 3 {
+		for range 100 {
+			s.counter.CountOverdue()
+		}
+		s.endStep()
+	}
+	if s.endStep(); !s.detector.last.Ongoing {
+		t.Errorf("while they hang: %+v", s.detector.last)
+	}
+	for range 100 {
+		s.counter.CountOverdue()
+	}
+	s.endStep()
+	for range 400 {
+		s.counter.Count(200, 0, time.Minute, 0)
+	}
+	s.send(20, s.around(0.01))
+	if s.endStep(); s.detector.last.Share == 0 || s.detector.last.Ongoing {
+		t.Errorf("after their end: %+v", s.detector.last)
+	}
+}
+
 // A pool of callers without a timeout sends nothing more while its requests hang.
 func TestHangLastsUntilARequestEnds(t *testing.T) {
 	s := newSimulation(1)
