@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 )
@@ -104,5 +105,23 @@ func TestStopHonoursALongKillTimeout(t *testing.T) {
 		systemctl stop meshnode`)
 	if got := d.sh(host, "systemctl show -P Result meshnode; ls /srv/saved"); got != "success\n/srv/saved" {
 		t.Errorf("the stop ended with %q", got)
+	}
+}
+
+// After SIGTERM, PostgreSQL waits for its sessions, and the built-in check has one.
+func TestCheckDoesNotHoldUpAStop(t *testing.T) {
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
+	if len(found) == 0 || os.Geteuid() != 0 {
+		t.Skip("needs root and PostgreSQL: apt-get install postgresql")
+	}
+	_, nodes := newCluster(t, 1)
+	n, dir := nodes[0], t.TempDir()
+	fixture.RunShell(t, dir, "chmod o+x .. && chown postgres . && runuser -u postgres -- "+found[0]+"/initdb -A trust -N data")
+	n.Must("start", "-n", "db", "-total", "1", "-settle", "0s", "-user", "postgres", "-cwd", dir, "-port", "127.0.0.1:5432",
+		"-serves", "postgres-primary", "-kill-timeout", "20s", "exec "+found[0]+"/postgres -D data -k "+dir+" -p $PORT")
+	n.Must("stop", "db")
+	suite.AwaitOutput(t, n, "database system is shut down", "logs", "db")
+	if out := n.Must("events").Out; strings.Contains(out, "standby") {
+		t.Errorf("the stop is told as a failover:\n%s", out)
 	}
 }

@@ -153,7 +153,7 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 // announce reports a failover, but not what follows from the worker's start or stop. It comes before keep.
 func (w standbyWatch) announce(state serves.State) {
 	kept, report := w.p.record(), w.p.sup.o.Service.OnStandby
-	if report != nil && kept.Ready && !w.p.asked.Load() && (kept.Serving == nil) == (state.Standby == "") {
+	if report != nil && kept.Ready && !kept.Retiring && (kept.Serving == nil) == (state.Standby == "") {
 		report(w.p.Worker, state.Standby)
 	}
 }
@@ -217,7 +217,7 @@ func servesInterval(h Health) time.Duration {
 // untilStopped returns a check that closes its connection once the worker is told to stop. PostgreSQL would wait for it.
 func (w standbyWatch) untilStopped(database *serves.Database) serves.Check {
 	return func(ctx context.Context) error {
-		if w.p.asked.Load() {
+		if w.p.record().Asked {
 			defer database.Close()
 		}
 		return database.Check(ctx)
