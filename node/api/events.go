@@ -10,7 +10,7 @@ import (
 type Event struct {
 	ID   string    `json:"id"`   // is the same on all servers
 	Time time.Time `json:"time"` // by the clock of the server that saw it
-	// Kind is `deploy`, `app`, `worker`, `job`, `server`, `address`, `certificate`, `finding` or `resolved`.
+	// Kind is `deploy`, `app`, `worker`, `job`, `service`, `server`, `address`, `certificate`, `finding` or `resolved`.
 	Kind     string `json:"kind"`
 	Severity string `json:"severity,omitempty"` // `critical` or `warning`; missing if nothing is wrong
 	App      string `json:"app,omitempty"`      // the app or project that it concerns

@@ -111,19 +111,24 @@ func describeApp(old spec.App, now *spec.Cluster, name string) api.Event {
 	return e
 }
 
-// describeMove returns an event without a text unless one server has got workers that another one had.
+// describeMove returns an event without a text unless one server has got workers that another one had. A single worker
+// that leaves a server that is up has no place in between.
 func describeMove(old spec.App, now *spec.Cluster, name string) api.Event {
 	app := now.Apps.Named(name)
 	from, to := listGains(app.Placed, old.Placed), listGains(old.Placed, app.Placed)
-	if from == "" || to == "" || app.Created != old.Created {
-		return api.Event{}
+	e := api.Event{ID: fmt.Sprintf("move/%.8s/%s/%d", now.ID, name, app.Modified), Kind: "app", App: name}
+	switch single := app.Placement.Single(); {
+	case app.Created != old.Created:
+	case from != "" && to != "" && single:
+		e.Text = name + " moves from " + from + " to " + to
+	case from != "" && to != "":
+		e.Text = "workers of " + name + " move from " + from + " to " + to
+	case from != "" && single:
+		e.Text = name + " is taken off " + from
+	case to != "" && single:
+		e.Text = name + " is placed on " + to
 	}
-	subject := "workers of " + name + " move"
-	if app.Placement.Total == 1 {
-		subject = name + " moves"
-	}
-	return api.Event{ID: fmt.Sprintf("move/%.8s/%s/%d", now.ID, name, app.Modified), Kind: "app", App: name,
-		Text: subject + " from " + from + " to " + to}
+	return e
 }
 
 // listGains names the servers that have more workers than before.
@@ -134,7 +139,7 @@ func listGains(before, now map[string]int) string {
 
 // DescribeStandby returns the event of a worker that has gone on standby for a reason, or serves again without one.
 func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
-	e := api.Event{Kind: "worker", App: w.App, Text: fmt.Sprintf("%s/%d on %s ", w.App, w.Slot, node)}
+	e := api.Event{Kind: "service", App: w.App, Text: fmt.Sprintf("%s/%d on %s ", w.App, w.Slot, node)}
 	if reason == "" {
 		e.Text += "serves"
 	} else {
@@ -159,7 +164,7 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 }
 
 // describeMembers returns what has become of the other servers. Of the servers that see it, only the first by name says so.
-func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(node string) bool) (out []api.Event) {
+func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
 	up, all := 0, 0
 	for _, m := range now {
 		if m.Status.Up() {
@@ -178,7 +183,7 @@ func describeMembers(before, now map[string]mesh.Member, self string, wasStoppin
 			continue
 		case m.Status == mesh.Left:
 			e.Text = name + " has left the cluster"
-		case m.Status == mesh.Failed && wasStopping(name):
+		case m.Status == mesh.Failed && wasStopping(m):
 			e.Text, e.Severity = name+" has stopped", api.SeverityWarning
 		case m.Status == mesh.Failed && 2*up >= all:
 			e.Text, e.Severity = name+" has failed", api.SeverityCritical

@@ -100,7 +100,9 @@ func TestMovesOfWorkers(t *testing.T) {
 		{1, map[string]int{"h1": 1}, map[string]int{"h2": 1}, "web moves from h1 to h2"},
 		{4, map[string]int{"h1": 2, "h2": 1, "h3": 1}, map[string]int{"h2": 2, "h3": 2}, "workers of web move from h1 to h2, h3"},
 		{2, map[string]int{"h1": 1}, map[string]int{"h1": 1, "h2": 1}, ""},
-		{1, nil, map[string]int{"h1": 1}, ""},
+		// The leader moves an app away from a server that is up in these two changes.
+		{1, map[string]int{"h1": 1}, nil, "web is taken off h1"},
+		{1, nil, map[string]int{"h2": 1}, "web is placed on h2"},
 	} {
 		if got := textOf(DescribeChange(placed(1, c.total, c.before), placed(2, c.total, c.now))); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"meshnode/node/api"
 	"meshnode/store/wholefile"
@@ -135,8 +136,9 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 		return keepNewest(all, q.Lines)
 	}
 	out, seen := []api.Event{}, make(map[group]bool)
-	for _, e := range slices.Backward(keepNewest(all, len(all))) {
-		if e.Kind == api.EventFinding && api.ParseKey(e.Finding).Code == api.FindingServer { // an event about the server has said it
+	all = keepNewest(all, len(all))
+	for i, e := range slices.Backward(all) {
+		if repeatsServerEvent(e, all[:i]) {
 			continue
 		}
 		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[groupOf(e)] {
@@ -145,6 +147,14 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 	}
 	slices.Reverse(out)
 	return out
+}
+
+// repeatsServerEvent reports whether e is the finding about a failed server that an event of the last minute has told of.
+func repeatsServerEvent(e api.Event, earlier []api.Event) bool {
+	finding := api.ParseKey(e.Finding)
+	return e.Kind == api.EventFinding && finding.Code == api.FindingServer && slices.ContainsFunc(earlier, func(other api.Event) bool {
+		return other.Kind == "server" && e.Time.Sub(other.Time) < time.Minute && strings.HasPrefix(other.Text, finding.Subject+" has ")
+	})
 }
 
 // keepNewest returns so many events, each once with its earliest time, the oldest first.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,7 +66,7 @@ func TestOneServerTellsOfAnother(t *testing.T) {
 		{members(down, up, up), members(up, up, up), "b", "b reaches a again, after 0s"}, {members(up), members(up, up), "a", ""},
 	} {
 		got := ""
-		for _, e := range describeMembers(c.before, c.now, c.self, func(string) bool { return false }) {
+		for _, e := range describeMembers(c.before, c.now, c.self, func(mesh.Member) bool { return false }) {
 			got += e.Text
 		}
 		if got != c.want {
@@ -83,5 +84,20 @@ func TestOverviewTellsOfAFailedServerOnce(t *testing.T) {
 	}
 	if all := l.List(api.EventQuery{Lines: 10}); len(all) != 2 {
 		t.Errorf("the whole list has %+v", all)
+	}
+	l.Add(api.Event{ID: "3", Time: time.Time{}.Add(time.Hour), Kind: api.EventFinding, Finding: key, Text: "only the finding"})
+	if got := textOf(l.List(api.EventQuery{Lines: 1, Overview: true})); !strings.HasSuffix(got, "only the finding") {
+		t.Error(got)
+	}
+}
+
+func TestStopExplainsOnlyTheEndOfItsOwnRun(t *testing.T) {
+	l, member := OpenLog(filepath.Join(t.TempDir(), FileName)), mesh.Member{Name: "a", StartedAt: time.Unix(2000, 0)}
+	l.Add(api.Event{ID: stopID(member), Kind: "server", Text: "the node of a is stopping"})
+	if !l.wasStopping(member) {
+		t.Error("the stop is missed")
+	}
+	if member.StartedAt = time.Unix(1000, 0); l.wasStopping(member) {
+		t.Error("a later run, whose clock is behind, has stopped too")
 	}
 }

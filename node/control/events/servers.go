@@ -2,27 +2,20 @@ package events
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
-	"strings"
 
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 )
 
-// The IDs of these events begin so. Gossip cannot tell a stop from a failure, because a stopped server stays a member.
-const startPrefix, stopPrefix = "start/", "stop/"
-
-// RecordStart notes that this node has started.
-func (r *Recorder) RecordStart(version string) {
-	r.Record(api.Event{ID: startPrefix + rand.Text()[:16], Kind: "server",
-		Text: fmt.Sprintf("the node of %s has started, version %s", r.cluster.Node, version)})
-}
+// stopID names the stop of one run of a node. Gossip cannot tell a stop from a failure, because a stopped server stays a member.
+func stopID(m mesh.Member) string { return fmt.Sprintf("stop/%s/%d", m.Name, m.StartedAt.UnixMilli()) }
 
 // RecordStop notes that this node stops in order. It gives the event to the keepers itself, because Run may have ended.
 func (r *Recorder) RecordStop(ctx context.Context) {
-	e := r.stamp(api.Event{ID: stopPrefix + rand.Text()[:16], Kind: "server", Text: "the node of " + r.cluster.Node + " is stopping"})
+	self := r.cluster.Node
+	e := r.stamp(api.Event{ID: stopID(r.cluster.Members()[self]), Kind: "server", Text: "the node of " + self + " is stopping"})
 	r.Add(e)
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
@@ -41,14 +34,9 @@ func (r *Recorder) RecordMembers(before, now map[string]mesh.Member) {
 	}
 }
 
-// wasStopping reports whether a server has announced its stop, and no start since. Both events have the time of its own clock.
-func (l *Log) wasStopping(node string) (stopping bool) {
+// wasStopping reports whether a server has announced the stop of its last run.
+func (l *Log) wasStopping(m mesh.Member) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, e := range l.groups[groupOf(api.Event{Kind: "server"})] {
-		if isStop := strings.HasPrefix(e.ID, stopPrefix); e.Node == node && (isStop || strings.HasPrefix(e.ID, startPrefix)) {
-			stopping = isStop
-		}
-	}
-	return stopping
+	return l.ids[stopID(m)]
 }

@@ -58,9 +58,10 @@ type appState struct {
 	counter  *stats.Counter
 	detector slowness.Detector
 	verdict  slowness.Verdict // the last suspicious one
-	ongoing  bool             // the last step was suspicious, and had slow requests
 	affected uint64
 	pids     []int // of its workers at the last step
+
+	recovering bool // the last step with requests was fine
 
 	cause             api.SlowCause
 	candidate         string // the kind that the last diagnosis has found
@@ -170,7 +171,9 @@ func (a *appState) noteWorkers(app spec.App, pids []int) {
 
 func (a *appState) judgeSpeed(steps []stats.Requests) slowness.Verdict {
 	v := a.detector.Judge(steps, a.cause.Kind != "")
-	a.ongoing = v.Ongoing
+	if v.Ongoing || steps[0].Total() > 0 {
+		a.recovering = !v.Ongoing
+	}
 	switch {
 	case v.Share > 0:
 		a.verdict = v
@@ -307,7 +310,7 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 			FailedSteps: failedSteps(a.whileRunning(steps))}
 		if n := a.detector.SlowSteps(); n > 0 {
 			t.Slow = &api.Slowness{Episode: api.Episode{Age: time.Duration(n) * history.Step, Affected: a.affected, Share: a.verdict.Share},
-				Takes: a.verdict.Takes, Usual: a.verdict.Usual, Cause: a.cause, Recovering: !a.ongoing}
+				Takes: a.verdict.Takes, Usual: a.verdict.Usual, Cause: a.cause, Recovering: a.recovering}
 		}
 		if a.failing != nil {
 			t.Failing = new(*a.failing)

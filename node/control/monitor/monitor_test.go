@@ -173,3 +173,19 @@ func TestCallersThatHangFromTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyQuickRequestsShowARecovery(t *testing.T) {
+	a := new(appState)
+	var steps []stats.Requests
+	play := func(count, requests int, each time.Duration) (recovering bool) {
+		for range count {
+			steps = slices.Insert(steps, 0, trafficOf(requests, 0, each).Recent)
+			a.judgeSpeed(steps)
+		}
+		return a.detector.SlowSteps() > 0 && a.recovering
+	}
+	play(20, 100, 10*time.Millisecond)
+	if slow, empty, quick := play(4, 100, time.Second), play(1, 0, 0), play(1, 100, 10*time.Millisecond); slow || empty || !quick {
+		t.Errorf("recovering after slow requests: %t; after none: %t; after quick ones: %t", slow, empty, quick)
+	}
+}

@@ -183,12 +183,12 @@ func (d *Detector) compare(steps []stats.Requests) Verdict {
 	slow := float64(excess.CountFrom(0))
 	v.Share, v.Takes, v.Longest = slow/count, excess.Quantile(0.5), min(excess.Quantile(0.99), 4*excess.Quantile(0.5))
 	newest := steps[0].Known()
-	v.Ongoing = newest.CountFrom(stats.BucketOf(v.Takes*2/5)) > 0
+	stillHangs := v.Takes > stats.OverdueTime && d.hanging > countEndedHangs(&steps[0])
+	v.Ongoing = stillHangs || newest.CountFrom(stats.BucketOf(v.Takes*2/5)) > 0
 	if v.Takes > stats.OverdueTime { // they may hang since the beginning
 		v.Longest = time.Duration(max(d.suspicious, d.slow)+length+2) * step
-		v.Ongoing = v.Ongoing || d.hanging > countEndedHangs(&steps[0])
 	}
-	if v.Share < stayShare || v.Takes < minSlow || length > 2 && hasRecovered(steps[:length], v.Takes, slow, count) {
+	if v.Share < stayShare || v.Takes < minSlow || length > 2 && !stillHangs && hasRecovered(steps[:length], v.Takes, slow, count) {
 		return Verdict{}
 	} else if d.slow > 0 {
 		return v

@@ -346,3 +346,21 @@ func TestSlowTimeWithFewRequestsIsFoundAndEndsSoon(t *testing.T) {
 		}
 	}
 }
+
+func TestUptimeProbeDoesNotEndAHang(t *testing.T) {
+	s := newSimulation(1)
+	s.hasCause = true
+	for range 20 {
+		s.send(20, s.around(0.01))
+		s.endStep()
+	}
+	for range 20 {
+		s.counter.CountOverdue()
+	}
+	for step := range 10 {
+		s.counter.Count(200, 0, time.Millisecond, 0)
+		if !s.endStep() && step > 3 {
+			t.Fatalf("it is not slow in step %d of the hang", step)
+		}
+	}
+}
