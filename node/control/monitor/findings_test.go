@@ -101,7 +101,7 @@ func TestRecoveringAppNamesNoDelay(t *testing.T) {
 
 func TestHungWorkerNamesTheDependencyOfItsApp(t *testing.T) {
 	for cause, want := range map[api.SlowCause]string{
-		{Kind: api.CauseDependency, Address: "127.0.0.1:5432", Service: "db"}: "; the app's workers wait for the service db at 127.0.0.1:5432",
+		{Kind: api.CauseDependency, Address: "10.0.0.9:80"}: "; the app's workers wait for 10.0.0.9:80",
 		{Kind: api.CauseCPU}: "",
 	} {
 		findings := []api.Warning{{Code: api.FindingWorkerHung, App: "shop"}, {Code: api.FindingWorkerHung, App: "other"},
