@@ -2,6 +2,7 @@ package services
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -117,8 +118,17 @@ func TestCheckDoesNotHoldUpAStop(t *testing.T) {
 	_, nodes := newCluster(t, 1)
 	n, dir := nodes[0], t.TempDir()
 	fixture.RunShell(t, dir, "chmod o+x .. && chown postgres . && runuser -u postgres -- "+found[0]+"/initdb -A trust -N data")
-	n.Must("start", "-n", "db", "-total", "1", "-settle", "0s", "-user", "postgres", "-cwd", dir, "-port", "127.0.0.1:5432",
-		"-serves", "postgres-primary", "-kill-timeout", "20s", "exec "+found[0]+"/postgres -D data -k "+dir+" -p $PORT")
+	fixture.WriteFile(t, dir+"/meshnode.yaml", fmt.Sprintf(`apps:
+  - name: db
+    script: exec %s/postgres -D data -k %s -p $PORT
+    user: postgres
+    port: 127.0.0.1:5432
+    total: 1
+    serves: postgres-primary
+    health: { interval: 1m }
+    kill_timeout: 20s
+`, found[0], dir))
+	n.Must("apply", "-settle", "0s", dir+"/meshnode.yaml")
 	n.Must("stop", "db")
 	suite.AwaitOutput(t, n, "database system is shut down", "logs", "db")
 	if out := n.Must("events").Out; strings.Contains(out, "standby") {

@@ -198,6 +198,7 @@ type life struct {
 // ask tells the worker to end: with all that it started, unless that is its own affair.
 func (p *process) ask() {
 	p.note(func(r *record) { r.Asked = true })
+	p.Monitor().CheckNow() // so that it closes its session with a database
 	p.life.mu.Lock()
 	p.life.asked = true
 	p.life.mu.Unlock()

@@ -50,7 +50,7 @@ type State struct {
 // Monitor holds the state of one worker. A new worker is on standby.
 type Monitor struct {
 	Sockets
-	refused chan struct{}
+	refused, due chan struct{}
 
 	mu    sync.Mutex // guards the fields below
 	state State
@@ -59,7 +59,8 @@ type Monitor struct {
 
 // New returns a monitor that checks nothing until Run is called.
 func New() *Monitor {
-	return &Monitor{refused: make(chan struct{}, 1), state: State{Standby: "its first check is running"}, since: time.Now()}
+	return &Monitor{refused: make(chan struct{}, 1), due: make(chan struct{}, 1),
+		state: State{Standby: "its first check is running"}, since: time.Now()}
 }
 
 // Standby returns why the worker gets no connections, and since when. The reason is empty if the worker serves or m is nil.
@@ -90,6 +91,17 @@ func (m *Monitor) Refused() {
 	}
 }
 
+// CheckNow brings the next check forward. It does not block, and m may be nil.
+func (m *Monitor) CheckNow() {
+	if m == nil {
+		return
+	}
+	select {
+	case m.due <- struct{}{}:
+	default:
+	}
+}
+
 // Run checks the worker until ctx ends.
 func (m *Monitor) Run(ctx context.Context, o Options) {
 	w := newWatch(m, o)
@@ -103,6 +115,9 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 			return
 		case <-w.renew.C:
 			w.apply(ctx)
+			continue
+		case <-m.due:
+			timer.Reset(0)
 			continue
 		case <-m.refused:
 			if !served {
