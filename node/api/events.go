@@ -19,6 +19,9 @@ type Event struct {
 	Finding  string `json:"finding,omitempty"`  // is the same for a finding and its end
 }
 
+// Repeats reports whether an app can have so many events of this kind that an overview shows only the last.
+func (e Event) Repeats() bool { return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" }
+
 // Kinds of the events about findings.
 const (
 	EventFinding  = "finding"

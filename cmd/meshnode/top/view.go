@@ -231,14 +231,14 @@ func (v *View) drawTable(room int) []line {
 	return lines
 }
 
-// drawEvents lists the newest first. The short list has one line for each, and only the last crash or run of an app.
+// drawEvents lists the newest first. The short list has one line for each, and only the last crash, run or failover of an app.
 func (v *View) drawEvents(whole bool) (lines []line) {
 	seen := make(map[string]bool)
 	for _, e := range slices.Backward(v.Events) {
 		if !whole && seen[e.Kind+e.App] {
 			continue
 		}
-		seen[e.Kind+e.App] = e.Kind == "worker" || e.Kind == "job"
+		seen[e.Kind+e.App] = e.Repeats()
 		texts, begin := []string{e.Text}, markOf(e.Severity)+" "+e.Time.Local().Format(time.TimeOnly)+"  "
 		if whole {
 			texts = layout.Wrap(screen.Line(e.Text), v.Width-12)

@@ -142,7 +142,7 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 			continue
 		}
 		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[groupOf(e)] {
-			out, seen[groupOf(e)] = append(out, e), e.Kind == "worker" || e.Kind == "job"
+			out, seen[groupOf(e)] = append(out, e), e.Repeats()
 		}
 	}
 	slices.Reverse(out)
@@ -153,7 +153,8 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 func repeatsServerEvent(e api.Event, earlier []api.Event) bool {
 	finding := api.ParseKey(e.Finding)
 	return e.Kind == api.EventFinding && finding.Code == api.FindingServer && slices.ContainsFunc(earlier, func(other api.Event) bool {
-		return other.Kind == "server" && e.Time.Sub(other.Time) < time.Minute && strings.HasPrefix(other.Text, finding.Subject+" has ")
+		what, _ := strings.CutPrefix(other.Text, finding.Subject)
+		return other.Kind == "server" && e.Time.Sub(other.Time) < time.Minute && (what == " has failed" || what == " has stopped")
 	})
 }
 

@@ -171,13 +171,13 @@ func (a *appState) noteWorkers(app spec.App, pids []int) {
 
 func (a *appState) judgeSpeed(steps []stats.Requests) slowness.Verdict {
 	v := a.detector.Judge(steps, a.cause.Kind != "")
-	if v.Ongoing || steps[0].Total() > 0 {
-		a.recovering = !v.Ongoing
+	known := steps[0].Known()
+	if v.Ongoing || steps[0].Total() > 0 { // too few requests give no verdict, even if all are slow
+		a.recovering = !v.Ongoing && 4*known.CountFrom(stats.BucketOf(a.verdict.Takes*2/5)) <= known.CountFrom(0)
 	}
 	switch {
 	case v.Share > 0:
 		a.verdict = v
-		known := steps[0].Known()
 		a.affected = max(a.affected+uint64(v.Share*float64(known.CountFrom(0))), v.Unanswered)
 		a.unchecked++
 	case a.detector.SlowSteps() == 0:

@@ -19,6 +19,8 @@ const (
 	minSteps, minUsual, minRequests = 2.5, 30, 16
 	// minSlowRequests keeps chance from making an app with few requests slow.
 	minSlowRequests = 12
+	// maxProbes is how many requests of a step may come from an uptime probe.
+	maxProbes = 2
 
 	// A slow request takes slowFactor times the usual median and minIncrease more, and half of them take minSlow.
 	slowFactor  = 3
@@ -146,10 +148,12 @@ func (d *Detector) AllowEndlessCalls() { d.hasResponded = true }
 func (d *Detector) ForgetHanging() { d.hanging = 0 }
 
 // holdDuringHang repeats the last verdict while requests hang and none ends. Callers that wait send nothing that could be counted.
+// The few requests of an uptime probe do not end the hang of many.
 func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
 	d.hanging += newest.Overdue
 	d.hanging -= min(d.hanging, countEndedHangs(newest))
-	if v.Share == 0 && d.slow > 0 && d.last.Takes > stats.OverdueTime && d.hanging > 0 && newest.Total() == 0 {
+	onlyProbes := newest.Total() <= maxProbes && d.hanging >= minSlowRequests && countEndedHangs(newest) == 0
+	if v.Share == 0 && d.slow > 0 && d.last.Takes > stats.OverdueTime && d.hanging > 0 && (newest.Total() == 0 || onlyProbes) {
 		v = d.last
 		v.Longest, v.Ongoing = v.Longest+step, true
 	}
@@ -183,7 +187,7 @@ func (d *Detector) compare(steps []stats.Requests) Verdict {
 	slow := float64(excess.CountFrom(0))
 	v.Share, v.Takes, v.Longest = slow/count, excess.Quantile(0.5), min(excess.Quantile(0.99), 4*excess.Quantile(0.5))
 	newest := steps[0].Known()
-	stillHangs := v.Takes > stats.OverdueTime && d.hanging > countEndedHangs(&steps[0])
+	stillHangs := v.Takes > stats.OverdueTime && float64(d.hanging) > float64(countEndedHangs(&steps[0]))+slow/2 // not just a long poll
 	v.Ongoing = stillHangs || newest.CountFrom(stats.BucketOf(v.Takes*2/5)) > 0
 	if v.Takes > stats.OverdueTime { // they may hang since the beginning
 		v.Longest = time.Duration(max(d.suspicious, d.slow)+length+2) * step

@@ -189,6 +189,7 @@ func TestVerdictOfAHangIsOngoingUntilItsRequestsEnd(t *testing.T) {
 		s.send(20, s.around(0.01))
 		s.endStep()
 	}
+	s.counter.CountOverdue() // a long poll, which outlasts the hang
 	for range 3 {
 		for range 100 {
 			s.counter.CountOverdue()
@@ -357,7 +358,7 @@ func TestUptimeProbeDoesNotEndAHang(t *testing.T) {
 	for range 20 {
 		s.counter.CountOverdue()
 	}
-	for step := range 10 {
+	for step := range 30 {
 		s.counter.Count(200, 0, time.Millisecond, 0)
 		if !s.endStep() && step > 3 {
 			t.Fatalf("it is not slow in step %d of the hang", step)

@@ -107,11 +107,11 @@ function drawTables({ status, workers }, view) {
   drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections'], status.members.map((m) => serverRow(m, status)))];
 }
 
-// drawEvents shows the newest first. Of the crashes or runs of one app it shows the last, so that they hide nothing else.
+// drawEvents shows the newest first. Of the crashes, runs or failovers of one app it shows the last, so that they hide nothing else.
 function drawEvents(events) {
   const groups = new Map();
   for (const e of events.toReversed()) {
-    const key = ['worker', 'job'].includes(e.kind) ? `${e.kind} ${e.app}` : e.id;
+    const key = ['worker', 'job', 'service'].includes(e.kind) ? `${e.kind} ${e.app}` : e.id;
     groups.set(key, { event: groups.get(key)?.event ?? e, count: (groups.get(key)?.count ?? 0) + 1 });
   }
   return [el('h2', {}, 'Events'), el('ul', {}, [...groups.values()].slice(0, 14).map(({ event, count }) => el('li', {},
