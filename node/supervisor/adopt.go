@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -130,7 +131,10 @@ func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
 	defer s.mu.Unlock()
 	for _, slots := range s.slots {
 		for _, sl := range slots {
+			actions := sl.adoptProcesses() // at once: the planner must not find the slot empty
 			s.wg.Go(func() {
+				sl.watchAdopted()
+				sl.perform(actions)
 				sl.run()
 				s.remove(sl)
 			})
@@ -198,7 +202,8 @@ func (s *Supervisor) adopt(k keeper.Kept, r record) {
 	if s.o.Files != nil {
 		s.o.Files.Adopted(r.Spec)
 	}
-	sl.take(p, r)
+	p.ready = r.Ready
+	sl.processes[p.ID] = p
 }
 
 // slotAt returns a slot that does not run yet.
@@ -278,68 +283,30 @@ func (p *process) adoptChannel(fds []int, r record) {
 	}
 }
 
-// take gives an adopted process its place in the slot.
-func (s *slot) take(p *process, r record) {
-	pr := &s.procs
-	pr.live++
-	p.ready, p.retiring = r.Ready, r.Retiring
-	switch {
-	case r.Retiring:
-		pr.leftover = append(pr.leftover, p)
-		if pr.cur == nil { // list shows it, unless a successor serves in its place
-			s.status = Status{App: s.app, Slot: s.index, State: StateDraining, PID: p.PID, Worker: p.ID, Mode: p.Mode, Release: p.Release,
-				Restarts: r.Restarts, StartedAt: p.started}
-		}
-	case pr.cur == nil:
-		pr.cur, pr.begun, pr.spec = p, true, p.spec
-		s.status = Status{App: s.app, Slot: s.index, State: StateStarting, PID: p.PID, Worker: p.ID, Mode: p.Mode, Release: p.Release,
-			Restarts: r.Restarts, StartedAt: p.started, Trouble: Trouble{Finished: r.Finished}}
-		if r.Ready {
-			s.status.State = StateReady
-		}
-	case pr.next == nil && !r.Ready:
-		pr.next = p
-		s.status.Replacing = p.Release
-	default: // two that are ready: the older one was about to be retired
-		pr.leftover = append(pr.leftover, pr.cur)
-		pr.cur, pr.spec = p, p.spec
-		s.status.PID, s.status.Worker, s.status.Release, s.status.StartedAt = p.PID, p.ID, p.Release, p.started
+// adoptProcesses tells the state machine about the adopted processes.
+func (s *slot) adoptProcesses() []slotAction {
+	if len(s.processes) == 0 {
+		return nil
 	}
+	var e adoptEvent
+	for _, p := range slices.SortedFunc(maps.Values(s.processes), func(a, b *process) int { return a.number - b.number }) {
+		r, phase := p.record(), workerStarting
+		if r.Retiring {
+			phase = workerTerminating
+		} else if r.Ready {
+			phase, s.lastReady = workerServing, p
+		}
+		e.workers = append(e.workers, adoptedWorker{describeWorker(p, phase), r.Restarts, r.Finished})
+	}
+	defer s.storeStatus()
+	return s.advance(e)
 }
 
-// resume sets going what was adopted. It runs in the slot's own goroutine.
-func (s *slot) resume() {
-	pr := &s.procs
-	pr.stopping = pr.live > 0 && pr.cur == nil && pr.next == nil
-	for _, p := range []*process{pr.cur, pr.next} {
-		if p == nil {
-			continue
-		}
-		if p.ready {
-			pr.last = p
-		}
-		if p == pr.cur {
-			setSpec(s, &p.spec)
-		}
+func (s *slot) watchAdopted() {
+	for _, p := range s.processes {
 		p.calm = s.calm(p.spec)
 		s.sup.wg.Go(func() { p.watch(s) })
-		if p.ready {
-			p.route()
-			s.serving.Store(p)
-			s.proven = p.Release
-		} else {
-			pr.deadline.Reset(p.spec.Times.Listen)
-		}
 	}
-	for _, p := range pr.leftover {
-		s.sup.wg.Go(func() { p.watch(s) })
-		if r := p.record(); !r.Asked && s.sup.o.OnDraining != nil { // one that was told to end has had its time
-			s.sup.o.OnDraining(p.Worker, r.clientPorts())
-		}
-		p.retiring = false
-		s.retire(p)
-	}
-	pr.leftover = nil
 }
 
 // HandOver lets go of all workers for the node's successor: nothing of them is ended, nothing is started, and what was half read of

@@ -14,7 +14,8 @@
 //
 // Errors: Start errors come back through Status, as a worker that failed; nothing here ends the node.
 //
-// Read supervisor.go (slots by app), spec.go (what a worker is started with), slot.go and outcomes.go (one slot's life), failures.go (failed starts),
+// Read supervisor.go (slots by app), spec.go (what a worker is started with), slotstate.go (a slot's state machine), slotevents.go,
+// slotstart.go and slotexit.go (its transitions), slot.go and slotactions.go (what runs it),
 // retire.go (how a worker is ended), process.go, baggage.go and environ.go (how one process is started), watch.go (its life and end), adopt.go (taking
 // over, handing over), minder.go, rounds.go, health.go, memory.go and files.go (automatic replacements), notify.go (when it is
 // ready), rise.go (the way to readiness), held.go (ports that another program holds), uncaught.go (workers that bind ports themselves), backoff.go,

@@ -70,7 +70,7 @@ func serveEmbedded(p *process, s *slot, server Server, l net.Listener) {
 	p.place.router.Ended(p.Worker)
 	close(p.done)
 	select {
-	case p.events <- event{p: p}:
+	case s.exits <- p:
 	case <-s.sup.frozen:
 	}
 }

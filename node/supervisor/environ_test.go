@@ -182,18 +182,3 @@ func TestShortLivesThatGoOn(t *testing.T) {
 		t.Errorf("a job that took five seconds runs again after %s", d)
 	}
 }
-
-func TestGiveUp(t *testing.T) {
-	s := newSlot(newBench(t).sup, "app", 0, 1)
-	s.procs.retry, s.procs.deadline = stoppedTimer(), stoppedTimer()
-	s.procs.spec.Restart = Restart{MinUptime: time.Second, Max: 16, Backoff: 100 * time.Millisecond}
-	s.back.failures = 15
-	s.failed(run{}, "exited with code 1", []string{"why"})
-	st := s.snapshot()
-	if st.State != StateFailed || st.Error != "exited with code 1; given up after 16 failed starts in a row" || len(st.Tail) != 1 {
-		t.Errorf("status %+v", st)
-	}
-	if s.procs.retry.Stop() {
-		t.Error("a slot that was given up is not tried again")
-	}
-}

@@ -1,12 +1,15 @@
 package supervisor
 
-import "time"
+import (
+	"time"
+
+	"meshnode/node/supervisor/nodeipc"
+)
 
 const (
-	checkEvery  = 50 * time.Millisecond  // while an app has traffic
-	pingTimeout = 350 * time.Millisecond // a little more than a worker may be quiet
 	// A check that comes this late says nothing about workers: the node itself did not run.
 	checkTooLate = 100 * time.Millisecond
+	catchUpTime  = 50 * time.Millisecond // for their reports to be read after that
 )
 
 // Traffic knows about the clients of each app.
@@ -18,14 +21,15 @@ type Traffic interface {
 }
 
 // heartbeats keeps Node.js workers out of the routing while their event loop is blocked. Under traffic they report every 100 ms. Workers of
-// an idle app have no timer, and only answer the ping of each second. The minder's goroutine owns it.
+// an idle app have no timer, and only answer the ping of each second. It checks when a report can first be overdue, and when an overdue
+// one arrives. The minder's goroutine owns it.
 type heartbeats struct {
-	sup     *Supervisor
-	woken   chan struct{} // an idle app has a client again
-	timer   *time.Timer
-	due     time.Time // of the timer; zero = it is stopped
-	busy    bool      // some app with such workers has traffic
-	resting bool      // there are such workers, and all rest
+	sup   *Supervisor
+	woken chan struct{} // an idle app has a client again, or a quiet worker has reported
+	timer *time.Timer
+	due   time.Time // of the timer; zero = it is stopped
+
+	caughtUp time.Time // no check before then
 }
 
 func newHeartbeats(s *Supervisor) *heartbeats {
@@ -41,7 +45,6 @@ func (h *heartbeats) wake() {
 
 // followTraffic lets the workers of idle apps rest, and wakes the others.
 func (h *heartbeats) followTraffic() {
-	h.busy = false
 	idle := make(map[string]bool)
 	for _, p := range h.sup.serving() {
 		if p.Channel == nil {
@@ -50,48 +53,46 @@ func (h *heartbeats) followTraffic() {
 		if _, known := idle[p.App]; !known {
 			idle[p.App] = h.sup.o.Traffic != nil && h.sup.o.Traffic.IsIdle(p.App, h.wake)
 		}
-		h.busy = h.busy || !idle[p.App]
 		_ = p.Channel.SetResting(idle[p.App]) // a worker that does not read its channel is found quiet
 	}
-	if h.resting = len(idle) > 0 && !h.busy; h.busy {
-		h.checkWithin(checkEvery)
-	}
 }
 
-// awaitPongs is called once all pings are out.
-func (h *heartbeats) awaitPongs() {
-	if h.resting {
-		h.checkWithin(pingTimeout)
-	}
-}
-
-func (h *heartbeats) checkWithin(d time.Duration) {
-	if at := time.Now().Add(d); h.due.IsZero() || at.Before(h.due) {
-		h.due = at
-		h.timer.Reset(d)
-	}
+func (h *heartbeats) checkIn(d time.Duration) {
+	h.due = time.Now().Add(d)
+	h.timer.Reset(d)
 }
 
 // check takes quiet workers out of the routing, and the others back in. If all of an app's are quiet, this server may be held up, and no
 // worker would be left: then all stay in.
-func (h *heartbeats) check(now time.Time) {
-	late := now.Sub(h.due) > checkTooLate
-	if h.due = (time.Time{}); late || h.busy {
-		h.checkWithin(checkEvery)
+func (h *heartbeats) check() {
+	if !h.due.IsZero() && time.Since(h.due) > checkTooLate {
+		h.checkIn(catchUpTime)
+		h.caughtUp = h.due
 	}
-	if late {
+	if time.Now().Before(h.caughtUp) {
 		return
 	}
+	var first time.Duration // until the next worker can be quiet
 	quiet, reports := make(map[*process]bool), make(map[string]bool)
 	all := h.sup.serving()
 	for _, p := range all {
-		quiet[p] = p.Channel != nil && p.spec.Health.Hang >= 0 && p.Channel.Quiet() > h.sup.o.tie(p.App)
+		if p.Channel != nil && p.spec.Health.Hang >= 0 {
+			p.place.overdue.Store(true) // before the look, so that no report slips in between
+			waited := p.Channel.Awaited()
+			left := max(nodeipc.QuietAfter, h.sup.o.tie(p.App)) - waited
+			quiet[p] = left <= 0
+			p.place.overdue.Store(quiet[p])
+			if waited > 0 && left > 0 && (first == 0 || left < first) {
+				first = left
+			}
+		}
 		reports[p.App] = reports[p.App] || !quiet[p]
 	}
 	for _, p := range all {
 		p.hush(quiet[p] && reports[p.App])
-		if quiet[p] || p.Channel != nil && p.Channel.Silent() > 0 { // it may be back, or be late, at any moment
-			h.checkWithin(checkEvery)
-		}
+	}
+	h.due = time.Time{}
+	if h.timer.Stop(); first > 0 {
+		h.checkIn(min(first, nodeipc.QuietAfter)) // the tie may shrink
 	}
 }

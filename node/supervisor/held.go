@@ -77,28 +77,10 @@ func (m *minder) reclaim(now time.Time) {
 		case p.stranding.IsZero():
 			p.stranding = now
 		case p.freed(q):
-			sl.offer(command{renew: &renewal{worker: p.ID, reason: fmt.Sprintf("port %d is free", q.Port), free: true}})
+			sl.offer(portFreeEvent{p.ID, fmt.Sprintf("port %d is free", q.Port)})
 		default:
-			sl.offer(command{slow: p.ID})
+			sl.offer(portHeldEvent{p.ID})
 		}
-	}
-}
-
-// retake starts a slot's worker again whose port is free.
-func (s *slot) retake(why *renewal) {
-	cur := s.procs.cur
-	switch {
-	case s.procs.pending != nil || s.procs.next != nil || !s.procs.begun:
-	case cur == nil && s.snapshot().Done, cur != nil && cur.ID != why.worker:
-	case cur == nil:
-		s.log.Info("worker is started again", "reason", why.reason)
-		s.back = backoff{}
-		s.restart()
-	default:
-		s.log.Info("worker is started again", "worker", cur.ID, "reason", why.reason)
-		spec := s.procs.spec
-		s.procs.pending, cur.abrupt = &spec, true // it serves nobody
-		s.retire(cur)
 	}
 }
 

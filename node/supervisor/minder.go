@@ -73,7 +73,7 @@ func newMinder(s *Supervisor) *minder {
 
 // run looks after the workers until all is handed over or closed.
 func (m *minder) run() {
-	t := time.NewTicker(mindEvery)
+	t := time.NewTimer(clock.UntilTick(mindEvery))
 	defer t.Stop()
 	defer m.beats.timer.Stop()
 	files := newFileWatch(m)
@@ -81,14 +81,16 @@ func (m *minder) run() {
 	for {
 		select {
 		case <-t.C:
+			t.Reset(clock.UntilTick(mindEvery))
 			m.beats.followTraffic()
 			m.look(time.Now())
-			m.beats.awaitPongs()
+			m.beats.check()
 			files.follow(m.sup.running())
 		case <-m.beats.woken:
 			m.beats.followTraffic()
+			m.beats.check()
 		case <-m.beats.timer.C:
-			m.beats.check(time.Now())
+			m.beats.check()
 		case <-m.sup.frozen:
 			return
 		case <-m.sup.ending:
@@ -205,12 +207,8 @@ func (m *minder) note(p *process, ill string, lastResort bool) {
 	default:
 		m.sup.log.Info("worker is well again, and gets connections", "worker", p.ID)
 	}
-	if sl := m.sup.slot(p.App, p.Slot); sl != nil && sl.snapshot().Busy.Ill != ill {
-		sl.publish(func(st *Status) {
-			if st.Worker == p.ID {
-				st.Busy.Ill = ill
-			}
-		})
+	if before := p.place.unfit.Swap(&ill); before == nil && ill != "" || before != nil && *before != ill {
+		m.sup.poke()
 	}
 }
 
@@ -264,7 +262,7 @@ func (m *minder) advance(all []*process, now time.Time) {
 			q = q[1:]
 			m.turns[app] = turn{r.worker, time.Now()} // later than every round that it serves
 			if sl := m.sup.slot(app, serving[r.worker].Slot); sl != nil {
-				sl.offer(command{renew: &r})
+				sl.offer(renewCommand{r})
 			}
 		}
 		if m.queue[app] = q; len(q) == 0 {

@@ -34,7 +34,7 @@ type process struct {
 	life   life
 	health health
 	notes  notes
-	events chan<- event
+	slot   *slot
 	done   chan struct{} // closed when the process has ended and its output is stored
 
 	standing // owned by the slot
@@ -57,16 +57,9 @@ type notes struct {
 
 // standing is what a process is to its slot.
 type standing struct {
-	ready    bool
-	retiring bool
-	abrupt   bool   // it is not drained: its connections are stuck
-	end      ending // set before done is closed
-}
-
-// event is what a process tells its slot.
-type event struct {
-	p     *process
-	ready bool // it became ready; else it ended
+	ready   bool
+	retired *retireAction // how it is stopped; nil until then
+	end     ending        // set before done is closed
 }
 
 // ipcFD is the descriptor of the IPC channel in the worker: the first after standard input, output and error.
@@ -105,9 +98,9 @@ func (s *slot) start(spec Spec) (*process, error) {
 
 func (s *slot) process(spec Spec, number int, run string) *process {
 	return &process{spec: spec, birth: birth{number: number, run: run}, rise: rise{socket: -1, up: make(chan struct{})}, sup: s.sup,
-		done: make(chan struct{}), events: s.events, life: life{killed: make(chan struct{})},
+		done: make(chan struct{}), slot: s, life: life{killed: make(chan struct{})},
 		place: place{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
-		notes: notes{record: record{Restarts: s.snapshot().Restarts, Finished: s.snapshot().Finished}}}
+		notes: notes{record: record{Restarts: s.state.status.Restarts, Finished: s.state.status.Finished}}}
 }
 
 // prepare chooses what the process needs before its fork, and returns the program's path.

@@ -32,7 +32,7 @@ func restOf(s *Supervisor, app string, index int) rest {
 
 // note tells the keeper that the slot has no process, and why.
 func (r *rest) note(s *slot) {
-	raw, err := json.Marshal(resting{s.procs.spec, s.snapshot()})
+	raw, err := json.Marshal(resting{*s.state.spec, s.state.status})
 	if err == nil {
 		r.noted = true
 		err = r.keeper.Hold(r.name, raw)
@@ -62,8 +62,8 @@ func adoptRests(s *Supervisor, all []keeper.Kept) {
 			continue
 		}
 		sl := slotAt(s, r.Spec.App, r.Status.Slot, r.Spec.Release)
-		sl.status, sl.rest.noted = r.Status, true
-		sl.procs.spec, sl.procs.begun = r.Spec, true
+		sl.state, sl.rest.noted = slotState{phase: phaseInactive, spec: &r.Spec, status: r.Status}, true
+		sl.storeStatus()
 		setSpec(sl, &r.Spec)
 	}
 }

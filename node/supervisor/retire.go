@@ -11,21 +11,9 @@ import (
 )
 
 // retire ends a worker without losing a connection: it leaves the routing first, then its connections finish, then it is told to end,
-// and what is left at the deadline is killed. It returns at once; the process's end arrives as an event.
-func (s *slot) retire(p *process) {
-	if p.retiring {
-		return
-	}
-	p.retiring = true
-	s.serving.CompareAndSwap(p, nil)
-	p.note(func(r *record) { r.Retiring = true })
-	served := p.ready // also one that has left the routing by itself may have connections
-	s.sup.wg.Go(func() { s.sup.retire(s, p, served) })
-}
-
+// and what is left at the deadline is killed.
 func (s *Supervisor) retire(sl *slot, p *process, served bool) {
-	if p.unroute(); served && !p.abrupt {
-		sl.retireState(p, StateDraining)
+	if p.unroute(); served && p.retired.drain != drainNever {
 		s.drain(p)
 	}
 	select {
@@ -35,7 +23,7 @@ func (s *Supervisor) retire(sl *slot, p *process, served bool) {
 		return
 	default:
 	}
-	sl.retireState(p, StateStopping)
+	s.wg.Go(func() { sl.report(p, drainedEvent{p.ID}) }) // the slot may be waiting for its disk
 	if !s.ended(p) {
 		sl.log.Warn("worker did not end in time, killed", "dur", p.spec.Times.Kill)
 		s.meter.count(metricKilled, 1)
@@ -69,7 +57,7 @@ func (s *Supervisor) ended(p *process) bool {
 		letGo = t.C
 	}
 	limit := p.spec.Times.Kill
-	if p.abrupt {
+	if p.retired.drain == drainNever {
 		limit = min(limit, abruptLimit)
 	}
 	t := time.NewTimer(limit)
@@ -88,15 +76,6 @@ func (s *Supervisor) ended(p *process) bool {
 			return true
 		}
 	}
-}
-
-// retireState shows what happens to the slot's worker, unless a successor serves in its place already.
-func (s *slot) retireState(p *process, state State) {
-	s.publish(func(st *Status) {
-		if st.Worker == p.ID {
-			st.State = state
-		}
-	})
 }
 
 // drain waits until the worker's connections are done, its process has ended, the deadline has passed or the node must hurry.

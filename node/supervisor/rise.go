@@ -164,3 +164,19 @@ func (r *rises) patience(spec Spec) time.Duration {
 	}
 	return max(spec.Times.Listen, slowest, 3*took)
 }
+
+// calm is after how long a Node.js worker that does not listen is ready all the same: such workers are as good as others, but in the place of one that
+// serves, the successor has to. 0 = never.
+func (s *slot) calm(spec Spec) time.Duration {
+	switch before := s.lastReady; {
+	case spec.Mode != ModeCluster:
+		return 0
+	case before != nil && before.listened():
+		return 0
+	case before != nil || spec.Undecided:
+		return spec.quiet()
+	case spec.Port > 0 || spec.Serves: // the operator says that it listens
+		return 0
+	}
+	return s.sup.rises.calm(spec)
+}

@@ -75,7 +75,7 @@ func (m *minder) goRound(all []*process) {
 			r.Told = true
 			m.rounds[app], m.news = r, true
 			for _, sl := range m.sup.slotsOf(app) {
-				sl.offer(command{renew: &renewal{reason: r.Reason, since: r.Since}})
+				sl.offer(reviveCommand{r.Reason, r.Since})
 			}
 		}
 		over := !m.sup.busy(app) && m.turns[app].worker == ""

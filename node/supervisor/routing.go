@@ -1,6 +1,9 @@
 package supervisor
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // place is a process's place in the routing. It never enters after it has left for good: readiness may be reported by a process that has
 // ended in the meantime. One that is ill steps out for a while.
@@ -13,6 +16,9 @@ type place struct {
 	quiet   bool
 	standby bool
 	left    bool
+
+	unfit   atomic.Pointer[string] // for Busy.Ill
+	overdue atomic.Bool            // its next report is news for the heartbeats
 }
 
 // route takes the process into the routing, where it may be on standby. It returns false if the process has left for good.

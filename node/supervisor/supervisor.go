@@ -163,7 +163,7 @@ func (s *Supervisor) Start(index int, spec Spec, order Order) {
 	if s.closed {
 		return
 	}
-	c := command{spec: spec, order: order}
+	c := startCommand{&spec, order}
 	if sl := s.slots[spec.App][index]; sl != nil && sl.tell(c) {
 		return
 	}
@@ -185,7 +185,7 @@ func (s *Supervisor) Stop(app string, index int) {
 	sl := s.slots[app][index]
 	s.mu.Unlock()
 	if sl != nil {
-		sl.tell(command{stop: true})
+		sl.tell(stopCommand{})
 	}
 }
 
@@ -230,6 +230,9 @@ func statusOf(all []*slot) []Status {
 			continue
 		}
 		busy := &out[i].Busy
+		if reason := p.place.unfit.Load(); reason != nil {
+			busy.Ill = *reason
+		}
 		busy.Standby, _ = p.Monitor().Standby()
 		busy.Doubt, busy.AllFail = p.Monitor().Doubt(), p.IsLastResort() && !p.sup.o.others(p.Worker).Healthy
 		if p.Channel != nil {
@@ -262,7 +265,7 @@ func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 	s.mu.Unlock()
 	var longest time.Duration
 	for _, sl := range slots {
-		sl.tell(command{stop: true})
+		sl.tell(stopCommand{})
 		for p := range sl.alive.Range {
 			longest = max(longest, p.(*process).spec.Times.Kill)
 		}
@@ -307,7 +310,7 @@ func (s *Supervisor) Halt(app string) {
 	stopping := s.closed
 	s.mu.Unlock()
 	for _, sl := range s.slotsOf(app) {
-		sl.tell(command{stop: true, halt: !stopping})
+		sl.tell(stopCommand{halt: !stopping})
 	}
 }
 

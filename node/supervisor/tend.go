@@ -40,6 +40,11 @@ func (s *Supervisor) ResetRestarts(app string) {
 	}
 	s.mu.Unlock()
 	for _, sl := range all {
-		sl.publish(func(st *Status) { st.Restarts = 0 })
+		reset := awaitedEvent{resetCommand{}, make(chan struct{})}
+		sl.tell(reset)
+		select {
+		case <-reset.handled:
+		case <-sl.ended:
+		}
 	}
 }

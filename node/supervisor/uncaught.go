@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -108,25 +107,11 @@ func (s *Supervisor) alone(spec Spec) (Uncaught, bool) {
 	return u, ok && u.Alone && spec.asksCluster()
 }
 
-// spare leaves the slot empty where its app can run in another one only.
-func (s *slot) spare(spec Spec) bool {
-	u, alone := s.sup.alone(spec)
-	if !alone || u.Slot == s.index {
-		return false
-	}
-	s.publish(func(st *Status) {
-		st.State, st.PID, st.Release, st.Replacing, st.Done, st.Spare = StateStopped, 0, spec.Release, 0, true, true
-		st.Mode = ModePort
-		st.Error = fmt.Sprintf("it would listen on %s by itself, as worker %d does", strings.Join(u.Addrs, ", "), u.Slot)
-	})
-	return true
-}
-
 // collided takes in that a worker ended because a port that it binds by itself is taken. It reports whether the slot is to begin again at
 // once, in another way.
 func (s *slot) collided(p *process) bool {
 	said := inUse(p.tail())
-	if p.retiring || p.end.code() == 0 || len(said) == 0 || p.asked.Load() {
+	if p.retired != nil || p.end.code() == 0 || len(said) == 0 || p.asked.Load() {
 		return false
 	}
 	u, known := s.sup.uncaught.get(s.app)
@@ -148,25 +133,6 @@ func (s *slot) collided(p *process) bool {
 		return true
 	}
 	return false
-}
-
-// again starts a successor that collided once more.
-func (s *slot) again(spec Spec) {
-	if s.procs.cur == nil {
-		s.begin(spec)
-		return
-	}
-	s.succeed(spec)
-}
-
-// replaceAlone replaces a worker that cannot run beside its successor, and reports whether it is one.
-func (s *slot) replaceAlone(spec Spec) bool {
-	if _, alone := s.sup.alone(spec); !alone {
-		return false
-	}
-	s.procs.renewing, s.procs.pending = nil, &spec
-	s.retire(s.procs.cur)
-	return true
 }
 
 // holder finds the worker of the app that listens by itself, and where: of its ports those that said names, if it names any of them. It goes by
@@ -270,7 +236,7 @@ func (s *Supervisor) bequeath(gone *slot) {
 			}
 		}
 		s.uncaught.set(gone.app, u)
-		left[u.Slot].offer(command{wake: true})
+		left[u.Slot].offer(vacancyEvent{})
 	}
 }
 

@@ -67,7 +67,7 @@ func (p *process) watch(s *slot) {
 	s.sup.groups.Remove(p.number)
 	close(p.done)
 	select {
-	case p.events <- event{p: p}:
+	case s.exits <- p:
 	case <-s.sup.frozen: // the keeper still knows of it: what its end means is for the node's next process to say
 	}
 }
@@ -185,8 +185,6 @@ func (p *process) reap() (e ending) {
 
 // life guards a process's number, which after reaping may be another's.
 type life struct {
-	replaced string // why the supervisor replaces it; only its slot uses this
-
 	mu     sync.Mutex
 	asked  bool          // the group was told to end
 	dying  bool          // the group was killed
@@ -251,14 +249,14 @@ func (p *process) lastWord() Exit {
 		e.Signal = unix.SignalName(p.end.status.Signal())
 	}
 	switch {
-	case p.retiring && p.life.replaced != "":
-		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.life.replaced, p.life.replaced
-	case p.retiring:
+	case p.retired != nil && p.retired.reason != "":
+		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.retired.reason, p.retired.reason
+	case p.retired != nil:
 		e.Reason += ", asked to stop"
 	case !p.ready && !p.worked() && (p.mustServe() || !p.stays()): // a job has nothing to be ready for
 		e.Reason += " before it was ready"
 	}
-	if e.Cause.Finished = !p.retiring && p.worked(); p.retiring || e.Cause.Finished {
+	if e.Cause.Finished = p.retired == nil && p.worked(); p.retired != nil || e.Cause.Finished {
 		return e
 	}
 	if why := Headline(p.tail()); why != "" {
@@ -285,11 +283,7 @@ func (p *process) setReady() {
 // reportReady tells the slot.
 func (p *process) reportReady() {
 	p.Checks.await()
-	select {
-	case p.events <- event{p: p, ready: true}:
-	case <-p.done:
-	case <-p.sup.frozen:
-	}
+	p.slot.report(p, readyEvent{p.ID})
 }
 
 // saidReady takes the worker's own word, which counts where the app declares that it will give it: many send it as they were written to
@@ -323,6 +317,12 @@ func (h handler) Unlisten(key string) {
 }
 
 func (h handler) Listening() { h.p.opens() }
+
+func (h handler) NotePulse() {
+	if h.p.place.overdue.Load() {
+		h.p.sup.minder.beats.wake()
+	}
+}
 
 func (h handler) Load(l nodeipc.Load) {
 	if h.p.reports.CompareAndSwap(false, true) {

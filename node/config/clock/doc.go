@@ -3,4 +3,6 @@
 // Concurrency: a Schedule is used by one goroutine at a time.
 //
 // Errors: those of Parse; a pattern that cannot be read never comes.
+//
+// Read clock.go, then tick.go (timers that fire together).
 package clock

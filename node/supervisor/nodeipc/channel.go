@@ -178,6 +178,9 @@ func (c *Channel) dispatch(line []byte) error {
 		if c.heard(m); m.Load != nil && !c.bare {
 			c.handler.Load(*m.Load)
 		}
+		if watcher, ok := c.handler.(PulseWatcher); ok {
+			watcher.NotePulse()
+		}
 		if counter, ok := c.handler.(RequestCounter); ok && m.Requests != nil {
 			counter.CountRequests(m.Requests)
 		}

@@ -284,8 +284,8 @@ func (f *Family) Send(raw json.RawMessage) error {
 // Silent is for how long one of those that listen has owed a sign of life; where none listens, any. See Channel.Silent.
 func (f *Family) Silent() time.Duration { return f.longest((*Channel).Silent) }
 
-// Quiet is for how long one of those that listen has not reported; where none listens, any. See Channel.Quiet.
-func (f *Family) Quiet() time.Duration { return f.longest((*Channel).Quiet) }
+// Awaited is the longest Channel.Awaited of those that listen; where none listens, of any.
+func (f *Family) Awaited() time.Duration { return f.longest((*Channel).Awaited) }
 
 func (f *Family) longest(of func(*Channel) time.Duration) (d time.Duration) {
 	for _, ch := range f.judged() {

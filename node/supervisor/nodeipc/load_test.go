@@ -221,10 +221,10 @@ func TestNodeReportsItsEventLoop(t *testing.T) {
 	c := dialKept(t, addr)
 	before := w.rec.loads.Load()
 	fmt.Fprint(c, "GET /1500 HTTP/1.1\r\nHost: x\r\n\r\n")
-	eventually(t, "silence", func() bool { return w.fam.Quiet() >= quietAfter })
+	eventually(t, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
 	eventually(t, "a high figure", func() bool { share, _ := w.fam.Busy(); return share > 0.5 })
 	answered(t, c)
-	eventually(t, "words again", func() bool { return w.fam.Quiet() == 0 && w.rec.loads.Load() > before })
+	eventually(t, "words again", func() bool { return w.fam.Awaited() < QuietAfter && w.rec.loads.Load() > before })
 }
 
 // TestNodeReportsKeepNothingAlive: an app whose work is done ends.
@@ -242,7 +242,7 @@ func TestQuietIsOfThoseThatReport(t *testing.T) {
 	ch, p, _ := connect(t, rec)
 	p.say(`{"cmd":"NODE_MESHNODE","act":"hello","version":1}`)
 	eventually(t, "hello", ch.Preloaded)
-	if _, ok := ch.Busy(); ok || ch.Quiet() != 0 || ch.reports() {
+	if _, ok := ch.Busy(); ok || ch.Awaited() != 0 || ch.reports() {
 		t.Error("it never reported")
 	}
 	p.say(`{"cmd":"NODE_MESHNODE","act":"load","load":{"open":3,"taken":{"k":4},"active":25,"idle":75}}`)
@@ -272,9 +272,9 @@ func TestRestingWorkerReportsOnlyWhenPinged(t *testing.T) {
 	}
 	await(t, "the app's echo", w.rec.messages)
 	before := w.rec.loads.Load()
-	<-time.After(2 * quietAfter) // the time of six reports
-	if now := w.rec.loads.Load(); now != before || w.fam.Quiet() != 0 {
-		t.Errorf("%d reports at rest; quiet for %s", now-before, w.fam.Quiet())
+	<-time.After(2 * QuietAfter) // the time of six reports
+	if now := w.rec.loads.Load(); now != before || w.fam.Awaited() != 0 {
+		t.Errorf("%d reports at rest; quiet for %s", now-before, w.fam.Awaited())
 	}
 	if err := w.fam.SetResting(false); err != nil {
 		t.Fatal(err)
@@ -287,13 +287,13 @@ func TestRestingWorkerReportsOnlyWhenPinged(t *testing.T) {
 	if err := w.fam.SetResting(false); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "silence", func() bool { return w.fam.Quiet() >= quietAfter })
+	eventually(t, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
 }
 
 func TestBlockedWorkerStaysQuietWhenItsAppTurnsIdle(t *testing.T) {
-	p := pulse{load: true, beat: time.Now().Add(-2 * quietAfter)}
+	p := pulse{load: true, beat: time.Now().Add(-2 * QuietAfter)}
 	p.setResting(true)
-	if p.asked = time.Now(); p.since() < quietAfter {
+	if p.asked = time.Now(); p.since() < QuietAfter {
 		t.Errorf("after a ping it has been quiet for only %s", p.since())
 	}
 	p.beat, p.asked = time.Now().Add(time.Hour), time.Time{}

@@ -28,6 +28,9 @@ const versionEnd = 3
 // versionAsks is the first version that takes the client's address from each request; see Note.
 const versionAsks = 4
 
+// PulseWatcher is a Handler that is told of each message of a preload script, after Awaited has taken it in. It must not block.
+type PulseWatcher interface{ NotePulse() }
+
 // pulse is what is known of the worker's event loop; guarded by the channel's lock.
 type pulse struct {
 	preload bool      // the preload said hello: it answers
@@ -65,8 +68,8 @@ func smooth(share, now float64, during time.Duration) float64 {
 	return share + (now-share)*-math.Expm1(-float64(during)/float64(loopMemory))
 }
 
-// quietAfter is how long a worker that reports may say nothing before its event loop counts as blocked: three reports are missing.
-const quietAfter = 300 * time.Millisecond
+// QuietAfter is how long a worker that reports may say nothing before its event loop counts as blocked: three reports are missing.
+const QuietAfter = 300 * time.Millisecond
 
 // Ping asks the worker's preload for a sign of life, unless it still owes one. A worker without the preload is not asked.
 func (c *Channel) Ping() error {
@@ -97,7 +100,7 @@ func (f *Family) SetResting(resting bool) error {
 }
 
 func (p *pulse) setResting(resting bool) (woken bool) {
-	if resting && !p.resting && p.since() >= quietAfter {
+	if resting && !p.resting && p.since() >= QuietAfter {
 		return false // it is blocked, and a rest would count its silence anew
 	}
 	woken, p.resting = p.resting && !resting, resting && p.load
@@ -118,14 +121,11 @@ func (c *Channel) Silent() time.Duration {
 	return time.Since(c.pulse.asked)
 }
 
-// Quiet is for how long the worker has not reported, though it should have; 0 while it does, and where it never did.
-func (c *Channel) Quiet() time.Duration {
+// Awaited is for how long the worker's next report has been expected; 0 if none is.
+func (c *Channel) Awaited() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.pulse.since(); d >= quietAfter {
-		return d
-	}
-	return 0
+	return c.pulse.since()
 }
 
 // since is for how long the next report has been expected; 0 where none ever came.
@@ -144,7 +144,7 @@ func (p *pulse) since() time.Duration {
 func (c *Channel) Busy() (share float64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.pulse.since(); d >= quietAfter {
+	if d := c.pulse.since(); d >= QuietAfter {
 		return smooth(c.pulse.loop.share, 1, d), true
 	}
 	return c.pulse.loop.share, !c.pulse.beat.IsZero()
