@@ -1,13 +1,63 @@
 package store
 
 import (
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// repeatEvery is how soon a follower is told again what it knows. Its leader takes an answer as a sign of life, and gives up when a majority gave none for 500 ms.
-const repeatEvery = 200 * time.Millisecond
+// Raft repeats a request without entries every 50 to 100 ms, so that followers soon hear what is committed. In an idle cluster that costs
+// more than all else that Raft does. So a repeat is left out, and if everything is committed, Raft's loop is held until there is news.
+//
+// A leader also takes the responses as signs of life, and steps down when a majority gave none for 500 ms. Heartbeats alone suffice only
+// while they return quickly.
+const (
+	repeatEvery   = 200 * time.Millisecond // while heartbeats are slow or fail
+	fastHeartbeat = 50 * time.Millisecond
+	nextHeartbeat = 200*time.Millisecond + fastHeartbeat // Raft sends it within 200 ms of the last response
+	longestHold   = 5 * time.Second
+)
+
+// pipelines are the leader's open pipelines, by follower.
+type pipelines struct {
+	lastIndex func() (uint64, error) // of the log
+
+	mu   sync.Mutex
+	open map[raft.ServerID]*quietPipeline
+}
+
+func (ps *pipelines) add(p *quietPipeline) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.open == nil {
+		ps.open = make(map[raft.ServerID]*quietPipeline)
+	}
+	ps.open[p.follower] = p
+}
+
+func (ps *pipelines) remove(p *quietPipeline) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.open[p.follower] == p {
+		delete(ps.open, p.follower)
+	}
+}
+
+func (ps *pipelines) get(id raft.ServerID) *quietPipeline {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.open[id]
+}
+
+// wake lets the loops of all pipelines go on: the log has grown, or Raft shuts down.
+func (ps *pipelines) wake() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, p := range ps.open {
+		p.wake()
+	}
+}
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
@@ -15,25 +65,91 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
-	return &terse{AppendPipeline: p}, nil
+	return newQuietPipeline(p, id, t.stream.pipelines), nil
 }
 
-// terse is a pipeline to a follower that leaves out most of what says nothing new. Raft sends a request without entries every 50 to 100 ms, so that followers hear
-// soon what is committed; on an idle server that cost more than all else that raft does. What was sent here has arrived in its order, or the pipeline ends.
-type terse struct {
-	raft.AppendPipeline
-	last *raft.AppendEntriesRequest // that was sent
-	sent time.Time
-}
-
-// AppendEntries implements raft.AppendPipeline. What is left out gets no answer, so that nobody takes it for a sign of life.
-func (p *terse) AppendEntries(r *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	now := time.Now()
-	if p.last != nil && repeats(r, p.last) && now.Sub(p.sent) < repeatEvery {
-		return omitted{r, answer, now}, nil
+// AppendEntries implements raft.Transport. While a follower has a pipeline, Raft sends only heartbeats this way.
+func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) error {
+	begun := time.Now()
+	err := t.NetworkTransport.AppendEntries(id, to, r, response)
+	if p, s := t.stream.pipelines.get(id), t.server.Load(); p != nil && s != nil {
+		leads := s.State() == raft.Leader && s.CurrentTerm() == r.Term
+		p.noteHeartbeat(leads && err == nil && response.Success && time.Since(begun) < fastHeartbeat)
 	}
-	p.last, p.sent = r, now
-	return p.AppendPipeline.AppendEntries(r, answer)
+	return err
+}
+
+// quietPipeline is a pipeline to a follower that sends few repeats. What was sent has arrived in its order, or the pipeline ends.
+type quietPipeline struct {
+	raft.AppendPipeline
+	follower raft.ServerID
+	all      *pipelines
+	news     chan struct{}
+	last     *raft.AppendEntriesRequest // that was sent
+
+	mu     sync.Mutex // guards the below
+	repeat *time.Timer
+	sent   time.Time
+	doubt  bool // a heartbeat since then was not good: the follower may have restarted
+}
+
+func newQuietPipeline(under raft.AppendPipeline, follower raft.ServerID, all *pipelines) *quietPipeline {
+	p := &quietPipeline{AppendPipeline: under, follower: follower, all: all, news: make(chan struct{}, 1), repeat: time.NewTimer(0)}
+	all.add(p)
+	return p
+}
+
+// Close implements raft.AppendPipeline.
+func (p *quietPipeline) Close() error {
+	p.all.remove(p)
+	return p.AppendPipeline.Close()
+}
+
+func (p *quietPipeline) wake() {
+	select {
+	case p.news <- struct{}{}:
+	default:
+	}
+}
+
+// noteHeartbeat puts the next repeat off after a good heartbeat.
+func (p *quietPipeline) noteHeartbeat(good bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.doubt = p.doubt || !good; p.doubt {
+		p.wake()
+	} else if time.Since(p.sent) < longestHold {
+		p.repeat.Reset(nextHeartbeat)
+	}
+}
+
+// AppendEntries implements raft.AppendPipeline. What is left out gets no response, so that nobody takes it for a sign of life.
+func (p *quietPipeline) AppendEntries(r *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.last != nil && repeats(r, p.last) && !p.awaitRepeat(r) {
+		return omitted{r, response, time.Now()}, nil
+	}
+	p.mu.Lock()
+	p.last, p.sent, p.doubt = r, time.Now(), false
+	p.repeat.Reset(repeatEvery)
+	p.mu.Unlock()
+	return p.AppendPipeline.AppendEntries(r, response)
+}
+
+// awaitRepeat reports whether a repeat is due.
+// It waits only if the whole log is sent and committed: then nothing is new until the log grows.
+func (p *quietPipeline) awaitRepeat(r *raft.AppendEntriesRequest) bool {
+	if last, err := p.all.lastIndex(); err != nil || last > r.PrevLogEntry || r.LeaderCommitIndex < r.PrevLogEntry {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return time.Since(p.sent) >= repeatEvery
+	}
+	select {
+	case <-p.repeat.C:
+		return true
+	case <-p.news:
+		return false
+	}
 }
 
 // repeats reports whether a request says what the one before it said.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,7 +26,7 @@ func (s *sent) AppendEntries(r *raft.AppendEntriesRequest, _ *raft.AppendEntries
 func TestFollowerHearsNewsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &sent{}
-		p := &terse{AppendPipeline: under}
+		p := newQuietPipeline(under, "s2", &pipelines{lastIndex: func() (uint64, error) { return 9, nil }})
 		say := func(r raft.AppendEntriesRequest) bool {
 			t.Helper()
 			before := len(under.all)
@@ -71,5 +72,74 @@ func TestFollowerHearsNewsAtOnce(t *testing.T) {
 		if _, err := p.AppendEntries(&known, &raft.AppendEntriesResponse{}); !errors.Is(err, under.err) {
 			t.Errorf("the error is %v", err)
 		}
+	})
+}
+
+// Raft's loop is held while all is committed and heartbeats are good, and only that long.
+func TestPipelineOfAnIdleClusterWaits(t *testing.T) {
+	for name, c := range map[string]struct {
+		after    time.Duration // good heartbeats come until then
+		then     func(*quietPipeline)
+		returns  time.Duration
+		repeated bool
+	}{
+		"the log grows":     {time.Second, func(p *quietPipeline) { p.all.wake() }, time.Second, false},
+		"a heartbeat fails": {time.Second, func(p *quietPipeline) { p.noteHeartbeat(false) }, time.Second, false},
+		"heartbeats stop":   {time.Second, func(*quietPipeline) {}, time.Second + nextHeartbeat, true},
+		"nothing happens":   {time.Minute, func(*quietPipeline) {}, longestHold - 100*time.Millisecond + nextHeartbeat, true},
+		"they are all slow": {0, func(*quietPipeline) {}, repeatEvery, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				under := &sent{}
+				p := newQuietPipeline(under, "s2", &pipelines{lastIndex: func() (uint64, error) { return 7, nil }})
+				var heartbeats sync.WaitGroup
+				defer heartbeats.Wait()
+				begun := time.Now()
+				heartbeats.Go(func() {
+					for time.Since(begun) < c.after {
+						<-time.After(100 * time.Millisecond)
+						p.noteHeartbeat(true)
+					}
+					c.then(p)
+				})
+				for range 2 {
+					if _, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 7, LeaderCommitIndex: 7}, nil); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if took, repeated := time.Since(begun), len(under.all) == 2; took != c.returns || repeated != c.repeated {
+					t.Errorf("held for %s, repeated: %v", took, repeated)
+				}
+			})
+		})
+	}
+}
+
+func TestIdleClusterReactsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		leader := c.stores["s1"]
+		within := func(limit time.Duration, what string, do func()) {
+			t.Helper()
+			<-time.After(7 * time.Second)
+			begun := time.Now()
+			if do(); time.Since(begun) > limit {
+				t.Errorf("%s took %s", what, time.Since(begun))
+			}
+		}
+		for range 5 {
+			within(150*time.Millisecond, "a commit on all servers", func() {
+				if err := leader.raft.Barrier(0).Error(); err != nil {
+					t.Fatal(err)
+				}
+				c.until("commit", func() bool { return c.stores["s3"].raft.CommitIndex() == leader.raft.LastIndex() })
+			})
+			within(time.Second, "a follower's restart", func() {
+				c.close("s3")
+				<-c.open(c.options("s3", "")).Current()
+			})
+		}
+		within(10*time.Millisecond, "the leader's stop", func() { c.close("s1") })
 	})
 }

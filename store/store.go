@@ -103,15 +103,19 @@ func Open(o Options) (*Store, error) {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	d := newDisk()
+	d, followers := newDisk(), &pipelines{}
 	log, err := raftlog.Open(raftlog.Options{
-		Dir: o.Dir, ID: o.ID, Cluster: o.Found, Logger: o.Logger.Named("raftlog"), Wrote: d.wrote,
-		Check: readableCommand,
+		Dir: o.Dir, ID: o.ID, Cluster: o.Found, Logger: o.Logger.Named("raftlog"), Check: readableCommand,
+		Wrote: func(took time.Duration) {
+			d.wrote(took)
+			followers.wake()
+		},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	s := newStore(o, log, d)
+	s.stream.pipelines, followers.lastIndex = followers, log.LastIndex
 	if err := s.start(o); err != nil {
 		return nil, errors.Join(fmt.Errorf("open store: %w", err), s.stream.Close(), log.Close())
 	}
@@ -224,6 +228,7 @@ func (s *Store) close() error {
 	s.mu.Unlock()
 	s.wg.Wait()
 	down := s.raft.Shutdown()
+	s.stream.pipelines.wake()
 	s.log.Abort()
 	s.stream.abort()
 	err := down.Error()

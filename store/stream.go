@@ -16,6 +16,8 @@ const maxStreams = 1024
 // stream is the streams of raft's transport, over a listener and a dial function. It remembers every connection, because raft's
 // transport leaves accepted ones open when it ends.
 type stream struct {
+	pipelines *pipelines
+
 	listener net.Listener
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
 	peerOf   func(net.Conn) string // nil = nobody knows
