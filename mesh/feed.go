@@ -54,6 +54,7 @@ type reporting struct {
 // process with many peers is woken once for all of them. It rests while there is no stream.
 type beat struct {
 	every time.Duration
+	used  signal // there is a stream
 
 	mu    sync.Mutex
 	users int
@@ -68,7 +69,8 @@ func (b *beat) join() {
 	defer b.mu.Unlock()
 	if b.users++; b.users == 1 {
 		b.next = make(chan struct{})
-		b.timer = time.AfterFunc(b.every, b.strike)
+		b.timer = time.AfterFunc(b.interval(), b.strike)
+		b.used.set(true)
 	}
 }
 
@@ -77,14 +79,8 @@ func (b *beat) leave() {
 	defer b.mu.Unlock()
 	if b.users--; b.users == 0 {
 		b.timer.Stop()
+		b.used.set(false)
 	}
-}
-
-// used reports whether there is a stream.
-func (b *beat) used() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.users > 0
 }
 
 func (b *beat) strike() {
@@ -103,7 +99,14 @@ func (b *beat) now() {
 	}
 	close(b.next)
 	b.next = make(chan struct{})
-	b.timer.Reset(b.every)
+	b.timer.Reset(b.interval())
+}
+
+func (b *beat) interval() time.Duration {
+	if b.every == restBeat {
+		return untilTick(restBeat)
+	}
+	return b.every
 }
 
 // news says that there is a new record.

@@ -46,7 +46,10 @@ type keeper struct {
 	links        map[string]*link
 	events       chan linkEvent
 	loadsChanged bool
-	due          struct{ gossip, reconnect, flush time.Time }
+	due          struct {
+		gossip, reconnect, flush time.Time
+		last                     gossipedLoad
+	}
 
 	reconnecting atomic.Bool
 	wait         sync.WaitGroup // links and the reconnecting goroutine
@@ -63,12 +66,21 @@ func newKeeper(m *Mesh, box *inbox, o Options) *keeper {
 // run owns everything until ctx ends; then it waits for the links.
 func (k *keeper) run(ctx context.Context) {
 	defer k.wait.Wait()
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
-	for {
+	timer := time.NewTimer(tickInterval)
+	defer timer.Stop()
+	for wasIdle := false; ; {
+		rests, restChanged := k.mesh.rests.get()
+		followed, followersChanged := k.mesh.report.each.used.get()
+		idle := rests && !followed && k.allLinksStream()
+		if k.mesh.idle.set(idle); wasIdle && !idle {
+			timer.Reset(tickInterval)
+		}
+		wasIdle = idle
 		select {
 		case <-ctx.Done():
 			return
+		case <-restChanged:
+		case <-followersChanged:
 		case <-k.inbox.poke:
 			k.read(k.inbox.take())
 			k.settle(ctx)
@@ -78,9 +90,14 @@ func (k *keeper) run(ctx context.Context) {
 				k.hear(<-k.events, time.Now())
 			}
 			k.settleLoads()
-		case <-ticker.C:
+		case <-timer.C:
 			k.settle(ctx)
 			k.tick(time.Now())
+			every := tickInterval
+			if idle {
+				every = flushInterval
+			}
+			timer.Reset(untilTick(every))
 		}
 	}
 }
@@ -164,7 +181,7 @@ func (k *keeper) settle(ctx context.Context) {
 	if !k.roster.changed {
 		return
 	}
-	k.roster.changed = false
+	k.roster.changed, k.due.last = false, gossipedLoad{} // a new member has no record yet
 	members, left := k.roster.members(ours), k.roster.left()
 	alive := int64(0)
 	for _, m := range members {
@@ -191,10 +208,8 @@ func (k *keeper) settleLoads() {
 // tick does what is due by the clock.
 func (k *keeper) tick(now time.Time) {
 	if !now.Before(k.due.gossip) {
-		k.due.gossip = now.Add(loadGossipInterval)
-		if own := k.own.Load(); own != nil {
-			k.gossipLoad(originOf(k.facts.self), *own)
-		}
+		k.due.gossip = now.Add(untilTick(loadGossipInterval))
+		k.gossipOwnLoad(now)
 	}
 	if !now.Before(k.due.reconnect) {
 		k.due.reconnect = now.Add(reconnectInterval)
@@ -208,7 +223,7 @@ func (k *keeper) tick(now time.Time) {
 		}
 	}
 	if !now.Before(k.due.flush) {
-		k.due.flush = now.Add(flushInterval)
+		k.due.flush = now.Add(untilTick(flushInterval))
 		up := 0
 		for _, e := range k.roster.entries {
 			if e.up {

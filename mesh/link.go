@@ -49,7 +49,7 @@ type link struct {
 	meter      *meter
 	log        hclog.Logger
 	cancel     context.CancelFunc
-	attention  *attention
+	rests      *signal
 }
 
 // run dials and follows until ctx ends.
@@ -100,7 +100,7 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 		}
 	}()
 	say(c, sayDeltas)
-	rests, changed := l.attention.now()
+	rests, changed := l.rests.get()
 	if rests {
 		p.rest(c, rests)
 	}
@@ -109,7 +109,7 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 		case <-ended:
 			return alive
 		case <-changed:
-			rests, changed = l.attention.now()
+			rests, changed = l.rests.get()
 			p.rest(c, rests)
 		case <-p.silence.C:
 			switch p.silent() {

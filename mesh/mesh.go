@@ -44,14 +44,21 @@ type Options struct {
 	// to it: its host is gone, or the way is cut in one direction or both. What is open to it or from it will not get on. A process that is stopped is
 	// not told of. It must not block; it may be nil.
 	OnUnreachable func(peer string)
-	// OnFollowed is told when a peer begins to follow each record of this node, which is to make one now. It must not block; it may be nil.
-	OnFollowed func()
+	RestHooks
 	// OnConflict is told that other claims the name of existing, one of which may be this node. It must not block; it may be nil.
 	OnConflict func(existing, other Member)
 	// Logger may be nil.
 	Logger hclog.Logger
 	// Metrics may be nil.
 	Metrics *metrics.Metrics
+}
+
+// RestHooks are told about the rest of this node and its peers.
+type RestHooks struct {
+	// OnFollowed is told when a peer begins to follow each record of this node, which is to make one now. It must not block; it may be nil.
+	OnFollowed func()
+	// OnProbePause is told how long a probe of memberlist was made to wait after its end, before memberlist measures it. It may be nil.
+	OnProbePause func(time.Duration)
 }
 
 // Mesh is one node's part in gossip. Make one with Open; it needs Close.
@@ -69,8 +76,8 @@ type Mesh struct {
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
 
-	report    reporting
-	attention attention
+	report reporting
+	attention
 
 	life   sync.RWMutex // read: memberlist is being used; write: it is being shut down
 	closed bool
@@ -101,7 +108,7 @@ func Open(o Options) (*Mesh, error) {
 	m.keeper = newKeeper(m, box, o)
 	config, err := profile(o, addr, m.transport, callbacks, m.log)
 	if err == nil {
-		m.keys = config.Keyring
+		m.keys, config.Ping = config.Keyring, probePauser{m.ctx, &m.idle, o.OnProbePause}
 		m.list, err = memberlist.Create(config)
 	}
 	if err != nil {

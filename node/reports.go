@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
+	"meshnode/node/config/clock"
 )
 
 // reportEvery is how often this node's load record is made anew; gossip and the peer streams send the latest.
@@ -39,7 +40,7 @@ func (n *Node) keepReporting(ctx context.Context) {
 		n.cluster.Gossip.Widen(wide)
 		every := reportEvery
 		if len(n.cluster.Members()) < 2 || rests && !n.cluster.Gossip.Followed() {
-			every = reportAlone
+			every = clock.UntilTick(reportAlone)
 		}
 		t.Reset(every)
 		select {

@@ -227,11 +227,10 @@ func (s *Server) tables() []*table {
 
 // sweep ends what is idle.
 func (s *Server) sweep() {
-	t := time.NewTicker(min(sweepEvery, s.o.Idle))
-	defer t.Stop()
+	every := min(sweepEvery, s.o.Idle)
 	for {
 		select {
-		case <-t.C:
+		case <-time.After(time.Until(time.Now().Truncate(every).Add(every))): // with the node's other timers
 		case <-s.closing:
 			return
 		}

@@ -3,6 +3,7 @@ package arch
 // nodeTable is the part of productTable for node and the packages below it.
 var nodeTable = map[string][]uses{
 	"node": {
+		{"node/config/clock", "reports when other timers wake the process"},
 		{"node/control/events", "what becomes of other servers"},
 		{"node/workers/tasks", "opens it"},
 		{"node/bundle", "the sources that builds keep"},
@@ -278,7 +279,7 @@ var nodeTable = map[string][]uses{
 	"node/config": {
 		{"go.yaml.in/yaml/v4", "reads the settings file"},
 	},
-	"node/host/load": nil,
+	"node/host/load": {{"node/config/clock", "samples when other timers wake the process"}},
 	"node/reconcile": nil,
 	"node/dataplane/primaries": {
 		{"mesh", "members"},

@@ -3,6 +3,8 @@ package telemetry
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/armon/go-metrics"
 	successor "github.com/hashicorp/go-metrics"
@@ -11,8 +13,9 @@ import (
 // bridge is a sink of the successor module that emits to an instance of the module we use. Keys come with their type before them, which tells times from
 // other samples.
 type bridge struct {
-	to     *metrics.Metrics
-	timers *sync.Map
+	to         *metrics.Metrics
+	timers     *sync.Map
+	probePause *atomic.Int64
 }
 
 // sample takes the type off a key, and notes which are times.
@@ -55,6 +58,9 @@ func (b bridge) AddSample(key []string, val float32) { b.to.AddSample(b.sample(k
 
 // AddSampleWithLabels implements the successor's MetricSink.
 func (b bridge) AddSampleWithLabels(key []string, val float32, labels []successor.Label) {
+	if key[len(key)-1] == "probeNode" {
+		val = max(0, val-float32(b.probePause.Swap(0))/float32(time.Millisecond))
+	}
 	b.to.AddSampleWithLabels(b.sample(key), val, convert(labels))
 }
 

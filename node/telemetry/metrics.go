@@ -3,6 +3,8 @@ package telemetry
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/armon/go-metrics"
 	armonprom "github.com/armon/go-metrics/prometheus"
@@ -18,7 +20,13 @@ type Metrics struct {
 	*metrics.Metrics
 	Registry *prometheus.Registry
 	timers   *sync.Map // names of times that libraries measure, without the prefix; they are in milliseconds
+
+	probePause atomic.Int64 // see DiscountProbePause
+	runtime    sync.Mutex   // go-metrics does not guard its count of collections
 }
+
+// DiscountProbePause takes a pause off the next duration of a probe that memberlist reports.
+func (m *Metrics) DiscountProbePause(d time.Duration) { m.probePause.Store(int64(d)) }
 
 // NewMetrics returns an instance whose names begin with "meshnode", kept in a registry of its own.
 func NewMetrics() (*Metrics, error) {
@@ -30,6 +38,7 @@ func NewMetrics() (*Metrics, error) {
 	}
 	c := metrics.DefaultConfig("meshnode")
 	c.EnableHostname = false
+	c.EnableRuntimeMetrics = false // Gather reads them: the library would stop the world each second
 	m, err := metrics.New(c, sink)
 	if err != nil {
 		return nil, fmt.Errorf("make the metrics: %w", err)
@@ -77,7 +86,7 @@ func BridgeLibraries(m *Metrics) error {
 		c.EnableHostname = false
 		c.EnableRuntimeMetrics = false // else they come twice
 		c.EnableTypePrefix = true      // the bridge takes it off
-		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers})
+		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers, &m.probePause})
 	})
 	if err != nil {
 		return fmt.Errorf("bridge the libraries' metrics: %w", err)

@@ -3,7 +3,10 @@ package telemetry
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 	"reflect"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,7 +145,6 @@ func TestStandardNames(t *testing.T) {
 	m.IncrCounterWithLabels([]string{"mesh", "refused"}, 2, zone)
 	m.IncrCounter([]string{"memberlist", "udp", "sent"}, 512)
 	m.SetGauge([]string{"raft", "leader", "oldestLogAge"}, 1500)
-	m.SetGauge([]string{"runtime", "total_gc_pause_ns"}, 3e9)
 	m.SetGauge([]string{"store", "index"}, 7)
 	m.AddSample([]string{"raft", "boltdb", "logsPerBatch"}, 4)
 	m.AddSample([]string{"store", "apply"}, 250)
@@ -150,17 +152,40 @@ func TestStandardNames(t *testing.T) {
 		"meshnode_mesh_refused_total":                 {counter: 2, labels: []string{"zone_name=a"}},
 		"meshnode_memberlist_udp_sent_bytes_total":    {counter: 512},
 		"meshnode_raft_leader_oldest_log_age_seconds": {gauge: 1.5},
-		"meshnode_runtime_gc_paused_seconds_total":    {counter: 3},
 		"meshnode_store_index":                        {gauge: 7},
 		"meshnode_raft_boltdb_logs_per_batch":         {sum: 4, samples: 1},
 		"meshnode_store_apply_seconds":                {sum: 0.25, samples: 1},
 		"meshnode_mesh_refused":                       {counter: 2, labels: []string{"zoneName=a"}}, // and the old ones are there
 		"meshnode_store_apply":                        {sum: 250, samples: 1},
-		"meshnode_runtime_total_gc_pause_ns":          {gauge: 3e9},
 	} {
 		if got := find(t, m, name); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
+	}
+}
+
+func TestRuntimeIsReadAtEachScrape(t *testing.T) {
+	m := newMetrics(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	before := find(t, m, "meshnode_runtime_total_gc_runs").gauge
+	runtime.GC()
+	if after := find(t, m, "meshnode_runtime_total_gc_runs").gauge; after != before+1 {
+		t.Errorf("%v collections, and %v after one more", before, after)
+	}
+	ns, seconds := find(t, m, "meshnode_runtime_total_gc_pause_ns").gauge, find(t, m, "meshnode_runtime_gc_paused_seconds_total").counter
+	if ns == 0 || math.Abs(seconds*1e9-ns) > 1 {
+		t.Errorf("%v ns are %v s", ns, seconds)
+	}
+}
+
+func TestProbePauseIsNoPartOfTheProbe(t *testing.T) {
+	m := newMetrics(t)
+	b := bridge{m.Metrics, m.timers, &m.probePause}
+	m.DiscountProbePause(4 * time.Second)
+	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 4002, nil)
+	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 3, nil)
+	if got := find(t, m, "meshnode_memberlist_probeNode"); got.sum != 5 || got.samples != 2 {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -59,6 +59,9 @@ func units() map[string]unit {
 // Gather implements prometheus.Gatherer. What go-metrics names, which knows neither units nor the suffixes of Prometheus, comes a second time under the
 // name that it should have. Its first name, which people's dashboards have, says so.
 func (m *Metrics) Gather() ([]*dto.MetricFamily, error) {
+	m.runtime.Lock()
+	m.EmitRuntimeStats()
+	m.runtime.Unlock()
 	all, err := m.Registry.Gather()
 	named := units()
 	for _, f := range all {

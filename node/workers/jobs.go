@@ -75,11 +75,9 @@ func (e endedRuns) has(id slotID, app spec.App) bool {
 
 // keepRuns notes what has run once for the whole cluster.
 func (w *Workers) keepRuns(ctx context.Context) {
-	tick := time.NewTicker(renewEvery)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-time.After(clock.UntilTick(renewEvery)):
 			w.noteRuns(ctx)
 		case <-ctx.Done():
 			return

@@ -94,7 +94,7 @@ func (w *Workers) keepLease(ctx context.Context) {
 	defer tick.Stop()
 	var asked time.Duration // when the lease was last asked for
 	var answer chan error   // of that; nil = it is here
-	ended := false
+	ended, ticking := false, true
 	for {
 		select {
 		case <-tick.C:
@@ -118,6 +118,13 @@ func (w *Workers) keepLease(ctx context.Context) {
 			return
 		}
 		placed, running := w.runsOnce()
+		if len(placed)+len(running) == 0 { // only another configuration changes that
+			tick.Stop()
+			ticking = false
+		} else if !ticking {
+			tick.Reset(leaseCheck)
+			ticking = true
+		}
 		if !w.mayRunOnce() && len(running) > 0 && !ended {
 			ended = true
 			w.haltOnce(running)

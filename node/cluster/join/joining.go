@@ -11,8 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/mesh"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
+	"meshnode/store"
 )
 
 // Times of joining.
@@ -20,6 +22,7 @@ const (
 	helloLimit = 2 * time.Second
 	joinEvery  = time.Second     // between tries while this server belongs to no cluster, or is alone
 	seekEvery  = 5 * time.Second // between rounds of greetings in a cluster that stands
+	checkEvery = time.Minute     // the same while nobody is missing, unless the members change
 	remindTime = 30 * time.Second
 	protocol   = 1 // version of the peers' routes
 )
@@ -85,12 +88,13 @@ func (j *Joiner) Run(ctx context.Context) {
 		following.Go(func() { j.contacts.follower.Run(ctx) })
 	}
 	waiting, by := &reminder{}, newNames(&lookUps)
+	changes := j.Cluster.Gossip.Watch(ctx)
 	for {
 		fresh := j.Cluster.Store.State().ID == "" // belongs to no cluster yet: a mistake is the operator's to see now
-		settled := true
+		settled, complete := true, true
 		for _, addr := range j.targets(ctx, by) {
 			member, err := j.joinBy(ctx, addr)
-			settled = settled && (member || err != nil)
+			settled, complete = settled && (member || err != nil), complete && member
 			switch {
 			case ctx.Err() != nil:
 				return
@@ -119,6 +123,14 @@ func (j *Joiner) Run(ctx context.Context) {
 		case <-ctx.Done():
 			t.Stop()
 			return
+		}
+		if pause == seekEvery && complete && j.areAllServersAlive() { // each greeting costs a TLS handshake
+			select {
+			case <-changes:
+			case <-time.After(checkEvery - seekEvery):
+			case <-ctx.Done():
+				return
+			}
 		}
 	}
 }
@@ -172,6 +184,14 @@ func (j *Joiner) targets(ctx context.Context, by *names) []string {
 
 // farAway is longer than any look-up takes.
 const farAway = time.Hour
+
+// areAllServersAlive reports whether each server of the configuration is a living member.
+func (j *Joiner) areAllServersAlive() bool {
+	return !slices.ContainsFunc(j.Cluster.Store.Servers(), func(s store.Server) bool {
+		m, ok := j.Cluster.ByID(s.ID)
+		return !ok || m.Status != mesh.Alive
+	})
+}
 
 // isMember reports whether the node that answered is a living member.
 func (j *Joiner) isMember(h api.Hello) bool {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"meshnode/node/config/clock"
 )
 
 const (
@@ -55,12 +57,14 @@ func NewSampler(root string, pids func() []int) *Sampler {
 
 // Run samples until the context ends.
 func (s *Sampler) Run(ctx context.Context) {
-	t := time.NewTicker(Every)
-	defer t.Stop()
 	for {
 		s.sample(time.Now())
+		wait := clock.UntilTick(Every)
+		if wait < Every/2 { // the kernel counts in steps of 10 ms, which would distort a short sample
+			wait += Every
+		}
 		select {
-		case <-t.C:
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return
 		}
