@@ -54,6 +54,7 @@ func proxyJobs() []job {
 	}
 	add(kindForward, toCheap, "", nginx, haproxy, meshnode, haproxyTLS, meshTLS, nginxHTTP, haproxyHTTP, caddy, meshHTTP, meshHTTP2, nginxHTTPS, meshHTTPS, nginxEdge, meshEdge)
 	add(kindForward, toNode, "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
+	add(kindIdleFront, idleFront, "", nginx, haproxy, meshnode)
 	add(kindHeld, "idle connections", "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
 	add(kindHTTP2, "http2", "", nginxHTTPS, haproxyHTTPS, meshHTTPS)
 	add(kindDirectives, directives, "", meshHTTP)
@@ -84,7 +85,7 @@ func proxyJobs() []job {
 // isFront reports whether a job has a front, and no supervisor.
 func (j job) isFront() bool {
 	switch j.Kind {
-	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2, kindBuilds:
+	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2, kindBuilds, kindIdleFront:
 		return true
 	}
 	return false
@@ -115,6 +116,8 @@ func runFront(ctx context.Context, j job, r *result) (err error) {
 	switch j.Kind {
 	case kindForward:
 		err = runForward(ctx, j, f, r)
+	case kindIdleFront:
+		err = runIdleFront(ctx, j, f, r)
 	case kindHeld:
 		err = runHeld(ctx, j, f, r)
 	case kindHTTP2:

@@ -21,7 +21,8 @@ func contenders(results []result, name, mode string) []string {
 
 // proxyTables are all tables beside load balancers.
 func proxyTables(results []result) string {
-	return forwardTable(results) + http2Table(results) + heldTable(results) + directivesTable(results) + buildsTable(results) +
+	return forwardTable(results) + nodeAppTable(results) + idleFrontTable(results) +
+		http2Table(results) + heldTable(results) + directivesTable(results) + buildsTable(results) +
 		skewTable(results) + ratesTable(results) + cellTable(results) + lostTable(results) + overloadTable(results) + workersTable(results) + burstTable(results)
 }
 
