@@ -10,6 +10,7 @@ import (
 // The mesh is idle while this node rests, no peer follows it closely, and all its load streams are alive. No traffic depends on
 // memberlist's probes then, and the streams notice a failure first.
 const (
+	maxFullyLinked   = apertureSize + 1 // nodes, of which each has a stream from all others
 	idleProbePause   = 5 * time.Second
 	idleLoadInterval = 30 * time.Second // between two gossiped records in which only figures differ
 	// Peers with a stream do not pass a record on, so of 20 nodes one round misses a third of the others.
@@ -27,6 +28,7 @@ func untilTick(d time.Duration) time.Duration {
 type probePauser struct {
 	ctx    context.Context
 	idle   *signal
+	facts  *facts
 	paused func(time.Duration) // may be nil
 }
 
@@ -38,7 +40,8 @@ func (probePauser) AckPayload() []byte { return nil }
 // NotifyPingComplete implements memberlist.PingDelegate.
 func (p probePauser) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 	idle, changed := p.idle.get()
-	if !idle {
+	// In a larger cluster most nodes have no stream to a failed one, and its suspicion needs their probes.
+	if !idle || p.facts.alive.Load() > maxFullyLinked {
 		return
 	}
 	begun := time.Now()
@@ -86,3 +89,7 @@ type gossipedLoad struct {
 	at      time.Time
 	repeats int // still to come
 }
+
+// GossipsChanges reports whether the cluster is small enough that each change of a peer's state arrives, also without a stream.
+// An old record then means that nothing has changed.
+func (m *Mesh) GossipsChanges() bool { return m.facts.alive.Load() <= loadGossipNodes }

@@ -108,7 +108,7 @@ func Open(o Options) (*Mesh, error) {
 	m.keeper = newKeeper(m, box, o)
 	config, err := profile(o, addr, m.transport, callbacks, m.log)
 	if err == nil {
-		m.keys, config.Ping = config.Keyring, probePauser{m.ctx, &m.idle, o.OnProbePause}
+		m.keys, config.Ping = config.Keyring, probePauser{m.ctx, &m.idle, facts, o.OnProbePause}
 		m.list, err = memberlist.Create(config)
 	}
 	if err != nil {

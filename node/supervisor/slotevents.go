@@ -97,7 +97,7 @@ func (resetCommand) apply(t *transition) { t.status.Restarts = 0 }
 type vacancyEvent struct{}
 
 func (vacancyEvent) apply(t *transition) {
-	if t.isEmpty() {
+	if t.isEmpty() && !t.status.Asleep {
 		t.startMain(t.spec)
 	}
 }

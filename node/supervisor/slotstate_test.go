@@ -249,3 +249,9 @@ func (s *slotSim) findFault(before slotState) string {
 	}
 	return ""
 }
+
+func TestVacancyDoesNotWakeAScheduledJob(t *testing.T) {
+	s := newSlotSim(t)
+	s.send(startCommand{spec: simSpec(1, asleep)}, vacancyEvent{})
+	s.expect(phaseInactive, "")
+}

@@ -74,6 +74,13 @@ func (f *Follower) IsMissing() bool {
 	return !f.evidence.missing.IsZero()
 }
 
+// IsInDoubt reports whether something speaks against the advertised address. Only frequent contacts can settle that.
+func (f *Follower) IsInDoubt() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.evidence.missing.IsZero() || f.evidence.other.Local.IsValid()
+}
+
 func (f *Follower) wakeUp() {
 	select {
 	case f.wake <- struct{}{}:

@@ -124,7 +124,8 @@ func (j *Joiner) Run(ctx context.Context) {
 			t.Stop()
 			return
 		}
-		if pause == seekEvery && complete && j.areAllServersAlive() { // each greeting costs a TLS handshake
+		inDoubt := j.contacts.follower != nil && j.contacts.follower.IsInDoubt()
+		if pause == seekEvery && complete && !inDoubt && j.areAllServersAlive() { // each greeting costs a TLS handshake
 			select {
 			case <-changes:
 			case <-time.After(checkEvery - seekEvery):

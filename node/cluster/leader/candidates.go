@@ -60,7 +60,21 @@ func (l *Leader) candidates(s *store.Store) []quorum.Member {
 	if len(members) == 0 {
 		return nil // gossip is not open yet
 	}
-	return electable(members, l.cluster.Gossip.Loads(), s.State())
+	loads := l.cluster.Gossip.Loads()
+	if l.cluster.Gossip.GossipsChanges() {
+		renewGossiped(loads)
+	}
+	return electable(members, loads, s.State())
+}
+
+// renewGossiped treats records without a stream as current: an idle server gossips its record rarely, unless it changes.
+func renewGossiped(loads map[string]mesh.PeerLoad) {
+	for name, l := range loads {
+		if !l.Link {
+			l.ReceivedAt = time.Now()
+			loads[name] = l
+		}
+	}
 }
 
 // electable are the members that may be servers of the configuration.

@@ -57,3 +57,12 @@ func TestCandidatesHaveWhatGossipKnows(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestIdleServerWithoutAStreamStaysBehind(t *testing.T) {
+	loads := map[string]mesh.PeerLoad{"far": {Load: mesh.Load{AppliedIndex: 1}, ReceivedAt: time.Now().Add(-20 * time.Second)}}
+	renewGossiped(loads)
+	got := electable(map[string]mesh.Member{"far": {Name: "far", Status: mesh.Alive}}, loads, &spec.Cluster{Index: 500})
+	if !got[0].Behind || got[0].CaughtUp {
+		t.Errorf("%+v", got[0])
+	}
+}

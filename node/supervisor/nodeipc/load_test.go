@@ -225,6 +225,9 @@ func TestNodeReportsItsEventLoop(t *testing.T) {
 	eventually(t, "a high figure", func() bool { share, _ := w.fam.Busy(); return share > 0.5 })
 	answered(t, c)
 	eventually(t, "words again", func() bool { return w.fam.Awaited() < QuietAfter && w.rec.loads.Load() > before })
+	if w.rec.pulses.Load() == 0 {
+		t.Error("the watcher was told of no report")
+	}
 }
 
 // TestNodeReportsKeepNothingAlive: an app whose work is done ends.

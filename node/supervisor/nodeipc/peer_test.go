@@ -26,6 +26,7 @@ type recorder struct {
 	messages  chan json.RawMessage
 	load      atomic.Pointer[Load] // the last report
 	loads     atomic.Int64         // how many there were
+	pulses    atomic.Int64
 }
 
 func newRecorder(reply func(Query) Reply) *recorder {
@@ -187,3 +188,5 @@ func visitor(t *testing.T, f *Family) *peer {
 	c.SetDeadline(time.Now().Add(limit))
 	return p
 }
+
+func (r *recorder) NotePulse() { r.pulses.Add(1) }

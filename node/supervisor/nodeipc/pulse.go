@@ -218,3 +218,9 @@ func (m member) CountRequests(r *stats.Requests) {
 		counter.CountRequests(r)
 	}
 }
+
+func (m member) NotePulse() {
+	if watcher, ok := m.f.handler.(PulseWatcher); ok {
+		watcher.NotePulse()
+	}
+}
