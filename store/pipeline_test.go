@@ -104,7 +104,8 @@ func TestPipelineOfAnIdleClusterWaits(t *testing.T) {
 					c.then(p)
 				})
 				for range 2 {
-					if _, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 7, LeaderCommitIndex: 7}, nil); err != nil {
+					r := &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 7, LeaderCommitIndex: 7}
+					if _, err := p.AppendEntries(r, nil); err != nil {
 						t.Fatal(err)
 					}
 				}

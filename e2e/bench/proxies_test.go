@@ -28,7 +28,8 @@ func TestProxyTables(t *testing.T) {
 		r := result{Job: j, Figures: map[string]float64{"keep_front_rel": 1.5, "kb_each": 3, "new_own_us": 1, "new_workers_us": 9, "keep_own_us": 1, "keep_workers_us": 1},
 			Load: &load.Report{Sent: 10, Latency: load.Latency{P99: 20}}}
 		if j.Name == toNode {
-			r.Figures["keep_servers_us"], r.Figures["new_front_us"], r.Figures["new_back_us"] = 20, 100, pick(j.Contender == meshnode, 50.0, 0)
+			r.Figures["keep_servers_us"], r.Figures["new_front_us"] = 20, 100
+			r.Figures["new_back_us"] = pick(j.Contender == meshnode, 50.0, 0)
 		}
 		if j.Contender == caddy {
 			r = result{Job: j, Skipped: "caddy is not installed: apt-get install caddy"}

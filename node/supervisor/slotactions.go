@@ -20,7 +20,8 @@ type spawnAction struct {
 func (a spawnAction) perform(s *slot) slotEvent {
 	s.rest.end()
 	if u, alone := s.sup.alone(*a.spec); alone && (a.successor || u.Slot != s.index) {
-		return exclusiveEvent{a.spec, fmt.Sprintf("it would listen on %s by itself, as worker %d does", strings.Join(u.Addrs, ", "), u.Slot)}
+		problem := fmt.Sprintf("it would listen on %s by itself, as worker %d does", strings.Join(u.Addrs, ", "), u.Slot)
+		return exclusiveEvent{a.spec, problem}
 	}
 	if a.successor {
 		s.publish() // a start may wait for the disk, and the slot must count as busy meanwhile

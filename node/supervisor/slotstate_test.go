@@ -41,7 +41,8 @@ func TestOldWorkerStaysIfItsSuccessorFails(t *testing.T) {
 			c.fail(s)
 			s.send(crash("w2"))
 			s.expect(phaseRunning, "spawn w2 of 2"+c.actions)
-			if st := s.status; st.Refused != 2 || st.Worker != "w1" || st.RetryAt != s.now.Add(time.Second) || !strings.HasSuffix(st.Error, c.error) {
+			st := s.status
+			if st.Refused != 2 || st.Worker != "w1" || st.RetryAt != s.now.Add(time.Second) || !strings.HasSuffix(st.Error, c.error) {
 				t.Errorf("status %+v", st)
 			}
 		})
@@ -162,7 +163,8 @@ func TestAdoptionKeepsTheWorkerThatServes(t *testing.T) {
 		var e adoptEvent
 		for i, p := range c.workers {
 			id := fmt.Sprintf("w%d", i+1)
-			s.live[id], e.workers = false, append(e.workers, adoptedWorker{workerState: workerState{phase: p, id: id, spec: simSpec(uint64(i + 1))}})
+			w := workerState{phase: p, id: id, spec: simSpec(uint64(i + 1))}
+			s.live[id], e.workers = false, append(e.workers, adoptedWorker{workerState: w})
 		}
 		s.send(e)
 		if s.expect(c.phase, c.actions); s.status.Worker != c.worker {
