@@ -62,9 +62,10 @@ func TestCertificatesByACME(t *testing.T) {
 	}
 	nodes[0].Voters(30*time.Second, 3, 3)
 	nodes[0].Must("set", "acme_ca=https://"+l.Host(4).Name+":14000/dir")
-	nodes[0].Must("start", append([]string{"-n", "sites", "-i", "1"}, append(flags, lab.App(t, "plain.js"))...)...)
-	lab.Eventually(t, 30*time.Second, func() error { return suite.AtLeast(ca.Said("Added order"), 1) })
+	// Nothing may delay the kill: a certificate that the CA has issued and the leader has not fetched is ordered again.
 	leader, others := suite.LeaderOf(t, nodes)
+	nodes[0].Must("start", append([]string{"-detach", "-n", "sites", "-i", "1"}, append(flags, lab.App(t, "plain.js"))...)...)
+	lab.Eventually(t, 30*time.Second, func() error { return suite.AtLeast(ca.Said("Added order"), 1) })
 	leader.Kill()
 	leader.Restart() // the CA asks one of the sites there
 	begun := time.Now()
