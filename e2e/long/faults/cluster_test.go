@@ -49,7 +49,7 @@ func TestLargeClusters(t *testing.T) {
 func (c *large) run() {
 	c.begin()
 	c.deploy()
-	time.Sleep(settle)
+	time.Sleep(settle + 20*time.Second) // gossip repeats the last change for that long
 	idle := c.look("idle", 30*time.Second)
 	if all := 100 * float64(runtime.NumCPU()); idle > all/2 {
 		c.row("under load", "not measured: idle, they take %.0f %% of this machine", 100*idle/all)
