@@ -46,7 +46,7 @@ func (p Processes) Serving() []int {
 	var out []int
 	for _, s := range p.Servers {
 		for _, pid := range s {
-			if !slices.Contains(p.Back, pid) {
+			if !slices.Contains(p.Back, pid) && !slices.Contains(p.Own, pid) {
 				out = append(out, pid)
 			}
 		}
