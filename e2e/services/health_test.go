@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,12 @@ import (
 )
 
 func TestWorkersThatAllFailTheirHealthCheckKeepServing(t *testing.T) {
+	t.Run("usual checks", func(t *testing.T) { failAllHealthChecks(t, "interval: 200ms, fall: 10") })
+	t.Run("frequent checks", func(t *testing.T) { failAllHealthChecks(t, "interval: 100ms, fall: 1") })
+}
+
+func failAllHealthChecks(t *testing.T, timing string) {
+	t.Helper()
 	l, nodes := newCluster(t, 2)
 	dir := fixture.WriteFiles(t, map[string]string{"h1": "", "h2": "", "server.js": `
 		const node = process.env.MESHNODE_NODE;
@@ -23,7 +30,7 @@ func TestWorkersThatAllFailTheirHealthCheckKeepServing(t *testing.T) {
 			res.writeHead(req.url === '/health' && !require('fs').existsSync(node) ? 503 : 200).end(node);
 		}).listen(3000);`,
 		"meshnode.yaml": "apps: [{ name: shop, script: server.js, instances: 1, hosts: [shop.test], tls: off, " +
-			"health: { path: /health, interval: 200ms, fall: 10 } }]"})
+			"health: { path: /health, " + timing + " } }]"})
 	if r := nodes[0].RunIn(dir, lab.Binary(t), "apply", "-settle", "0s"); r.Code != 0 {
 		t.Fatal(r.Err)
 	}
@@ -45,6 +52,11 @@ func TestWorkersThatAllFailTheirHealthCheckKeepServing(t *testing.T) {
 	suite.AwaitOutput(t, nodes[1], "shop: no worker is healthy, so all keep serving", "status")
 	if now := suite.Pids(t, nodes[0]); !maps.Equal(now, before) {
 		t.Errorf("the workers went from %v to %v", before, now)
+	}
+	for _, n := range nodes {
+		if strings.Contains(n.Output(), "worker is being replaced") {
+			t.Errorf("%s has tried to replace a worker", n.Name)
+		}
 	}
 	fixture.WriteFile(t, filepath.Join(dir, "h2"), "")
 	suite.AwaitOutput(t, nodes[1], "shop/0 on h1 gets no connections", "status")

@@ -113,6 +113,9 @@ func (m *minder) look(now time.Time) {
 	for _, p := range all {
 		m.lookAt(p, health[p.App], before[p], now)
 	}
+	if m.sup.isStopping() { // services serve on while the apps in front of them drain, but nothing is started
+		return
+	}
 	m.recatch(all, now)
 	m.reclaim(now)
 	m.goOn()
@@ -145,7 +148,11 @@ func (m *minder) lookAt(p *process, app healthTally, before time.Duration, now t
 	}
 	ill := p.illness()
 	lastResort := ill != "" && app.well == 0 && p.health.listens()
-	if shared := lastResort && hasSharedCause(p, app); shared && awaitRecovery(p, app, now) || !shared && ill != "" && p.ailing() {
+	shared := lastResort && hasSharedCause(p, app)
+	// With frequent checks a worker is ailing before the others are known to fail too, so one look is not enough.
+	blamedBefore := p.health.blamed
+	p.health.blamed = ill != "" && !shared
+	if shared && awaitRecovery(p, app, now) || blamedBefore && p.health.blamed && p.ailing() {
 		m.again(p, renewal{worker: p.ID, reason: ill}, now)
 	}
 	// One that never listened keeps no client waiting: it may compute for as long as it likes, unless its app says otherwise.

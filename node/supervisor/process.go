@@ -98,7 +98,7 @@ func (s *slot) start(spec Spec) (*process, error) {
 
 func (s *slot) process(spec Spec, number int, run string) *process {
 	return &process{spec: spec, birth: birth{number: number, run: run}, rise: rise{socket: -1, up: make(chan struct{})}, sup: s.sup,
-		done: make(chan struct{}), slot: s, life: life{killed: make(chan struct{})},
+		done: make(chan struct{}), slot: s, life: life{killed: make(chan struct{}), cutOff: make(chan struct{})},
 		place: place{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
 		notes: notes{record: record{Restarts: s.state.status.Restarts, Finished: s.state.status.Finished}}}
 }

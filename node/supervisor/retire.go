@@ -101,6 +101,8 @@ func (s *Supervisor) drain(p *process) {
 				cancel()
 			case <-s.hurry:
 				cancel()
+			case <-p.life.cutOff:
+				cancel()
 			case <-s.drained:
 				cancel()
 			case <-s.frozen:
@@ -112,6 +114,15 @@ func (s *Supervisor) drain(p *process) {
 	})
 	if err := s.o.Router.Drained(ctx, p.Worker); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		s.meter.count(metricDrainExpired, 1)
+	}
+}
+
+// cutOffClients ends a worker's drain, and resets its sessions if it is a service: another server may run it by now.
+func (p *process) cutOffClients() {
+	p.unroute()
+	p.life.cutOnce.Do(func() { close(p.life.cutOff) })
+	if m, onReset := p.Monitor(), p.sup.o.Service.OnReset; m != nil && m.Reset() && onReset != nil {
+		onReset(p.Worker)
 	}
 }
 

@@ -35,7 +35,7 @@ func (c startCommand) apply(t *transition) {
 type stopCommand struct{ halt bool }
 
 func (c stopCommand) apply(t *transition) {
-	t.cancelSuccessor()
+	t.endSuccessor(!c.halt)
 	wasStopping := t.phase == phaseStopping
 	t.phase, t.pending, t.restartAt = phaseStopping, nil, time.Time{}
 	switch {

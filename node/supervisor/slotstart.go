@@ -108,9 +108,16 @@ func (t *transition) startSuccessor(spec *Spec) {
 	t.do(spawnAction{spec: spec, successor: true})
 }
 
-// cancelSuccessor kills the successor, if there is one. After a takeover the caller must choose the phase.
-func (t *transition) cancelSuccessor() {
-	if t.successor.phase != workerAbsent {
+// cancelSuccessor ends the successor, if there is one. One that is ready has no clients, but may hold jobs from a queue.
+func (t *transition) cancelSuccessor() { t.endSuccessor(t.successor.phase != workerStarting) }
+
+// endSuccessor stops or kills the successor, if there is one. After a takeover the caller must choose the phase.
+func (t *transition) endSuccessor(gracefully bool) {
+	switch {
+	case t.successor.phase == workerAbsent:
+	case gracefully:
+		t.do(retireAction{id: t.successor.id})
+	default:
 		t.do(killAction{t.successor.id})
 	}
 	t.successor, t.renewal, t.finished = workerState{}, nil, nil

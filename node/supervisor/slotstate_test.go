@@ -141,7 +141,7 @@ func TestOverriddenReleaseOfAJobNeverStarts(t *testing.T) {
 func TestHaltKillsAWorkerThatDrains(t *testing.T) {
 	s := runningSim(t)
 	s.send(startCommand{spec: simSpec(2)}, stopCommand{}, stopCommand{}, startCommand{spec: simSpec(3)})
-	s.expect(phaseStopping, "spawn w2 of 2, kill w2, drain w1")
+	s.expect(phaseStopping, "spawn w2 of 2, drain w2, drain w1")
 	s.send(stopCommand{halt: true})
 	s.expect(phaseStopping, "kill w1")
 }

@@ -177,8 +177,12 @@ func (w standbyWatch) options() serves.Options {
 		}
 	}}
 	o.OtherServes = func() bool { return p.sup.o.others(p.Worker).Healthy }
-	if isolated := p.sup.o.Service.Isolated; isolated != nil && (health.Service.URL != "" || health.Service.Command != "") {
+	switch isolated := p.sup.o.Service.Isolated; {
+	case isolated == nil:
+	case health.Service.URL != "" || health.Service.Command != "":
 		o.Isolated = func() bool { return isolated(p.App) }
+	case health.Service.Database != "": // the check sees a cut by itself, until it gives up its session
+		o.Isolated = func() bool { return p.record().Asked && isolated(p.App) }
 	}
 	if arbiter := p.sup.o.Service.Arbiter; arbiter != nil && health.Service.OnePrimary {
 		o.Arbiter = arbiter(p.Worker)

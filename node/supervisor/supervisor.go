@@ -115,7 +115,7 @@ type experience struct {
 type ends struct {
 	hurry   chan struct{} // closed when nothing is waited for any more
 	frozen  chan struct{} // closed when all is handed over
-	ending  chan struct{} // closed by Close and StopApps
+	ending  chan struct{} // closed when Close has stopped the workers
 	drained chan struct{} // closed when connections are not waited for any more
 }
 
@@ -252,7 +252,6 @@ const killGrace = 30 * time.Second
 func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 	s.mu.Lock()
 	if !s.closed {
-		close(s.ending)
 		time.AfterFunc(DrainLimit, func() { close(s.drained) })
 	}
 	s.closed = true
@@ -289,28 +288,39 @@ func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 // Close drains and ends all workers, hurrying when the context ends, and returns when none is left. Nothing is started after it.
 func (s *Supervisor) Close(ctx context.Context) {
 	defer s.book.Close()
-	defer context.AfterFunc(ctx, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		select {
-		case <-s.hurry:
-		default:
-			close(s.hurry)
-		}
-	})()
-	if s.StopApps(func(string) bool { return true }) {
+	defer context.AfterFunc(ctx, func() { s.closeOnce(s.hurry) })()
+	ended := s.StopApps(func(string) bool { return true })
+	s.closeOnce(s.ending)
+	if ended {
 		s.wg.Wait()
 	}
 }
 
-// Halt ends the workers of an app without waiting for their connections, within a second or so, and empties their slots. It returns at once.
-// While the server stops, they get their usual time: the whole cluster may be shutting down, and a database must save.
-func (s *Supervisor) Halt(app string) {
+func (s *Supervisor) closeOnce(c chan struct{}) {
 	s.mu.Lock()
-	stopping := s.closed
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	select {
+	case <-c:
+	default:
+		close(c)
+	}
+}
+
+func (s *Supervisor) isStopping() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed
+}
+
+// Halt ends the workers of an app without waiting for their connections, within a second or so, and empties their slots. It returns at once.
+// While the server stops, they keep their kill_timeout: the whole cluster may be shutting down, and a database must save.
+func (s *Supervisor) Halt(app string) {
+	stopping := s.isStopping()
 	for _, sl := range s.slotsOf(app) {
 		sl.tell(stopCommand{halt: !stopping})
+		for p := range sl.alive.Range {
+			p.(*process).cutOffClients()
+		}
 	}
 }
 

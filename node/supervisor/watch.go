@@ -43,16 +43,12 @@ func (p *process) watch(s *slot) {
 	if p.Monitor() != nil {
 		side.Go(func() { standbyWatch{p, s}.run(dead) })
 	}
-	select {
-	case <-s.sup.o.Keeper.Ended(p.PID):
-	case <-s.sup.frozen:
+	if !p.awaitEnd() {
 		p.letGo()
 		close(dead)
 		side.Wait()
 		return
 	}
-	p.unroute() // before the offers in flight are settled, so that none comes back to it
-	p.end = p.reap()
 	p.life.over.Store(true)
 	p.end.starved = p.hungered(p.end)
 	close(dead)
@@ -151,36 +147,46 @@ func (e ending) code() int {
 	return e.status.ExitStatus()
 }
 
-// reap takes the ended process off the kernel's table and ends the rest of its group: at once, unless the group was told to end and may still be at it.
-func (p *process) reap() (e ending) {
-	p.life.mu.Lock()
-	if p.life.reaped { // a former run of the node did it
-		defer p.life.mu.Unlock()
-		e.status, e.err = p.sup.o.Keeper.Reap(p.PID)
-		return e
+// awaitEnd waits until the process and its group have ended. It returns false if the worker is to be handed over before that.
+func (p *process) awaitEnd() bool {
+	select {
+	case <-p.sup.o.Keeper.Ended(p.PID):
+	case <-p.sup.frozen:
+		return false
 	}
-	patient := p.life.asked && !p.life.dying || p.spec.Account.LeaveTree
-	if !patient {
+	p.unroute() // before the offers in flight are settled, so that none comes back to it
+	return !p.reap() || p.awaitGroup()
+}
+
+// reap takes the ended process off the kernel's table and ends the rest of its group, unless that was told to end and may still be at it.
+func (p *process) reap() (groupEnds bool) {
+	p.life.mu.Lock()
+	defer p.life.mu.Unlock()
+	patient := p.life.asked && !p.life.dying
+	if !patient && !p.spec.Account.LeaveTree && !p.life.reaped { // a former run of the node may have reaped it
 		_ = syscall.Kill(-p.PID, syscall.SIGKILL)
 	}
-	e.status, e.err = p.sup.o.Keeper.Reap(p.PID)
+	p.end.status, p.end.err = p.sup.o.Keeper.Reap(p.PID)
 	p.life.reaped = true
-	p.life.mu.Unlock()
-	if !patient || p.spec.Account.LeaveTree {
-		return e
-	}
+	return patient && !p.spec.Account.LeaveTree
+}
+
+// awaitGroup gives the rest of the group its time to end. It returns false if the worker is to be handed over before that.
+func (p *process) awaitGroup() bool {
 	t := time.NewTicker(groupPoll)
 	defer t.Stop()
 	// While one of the group is left, the kernel gives its number to no other.
 	for p.sup.o.Keeper.GroupLives(p.PID) {
 		select {
 		case <-t.C:
+		case <-p.sup.frozen:
+			return false
 		case <-p.life.killed:
 			_ = syscall.Kill(-p.PID, syscall.SIGKILL)
-			return e
+			return true
 		}
 	}
-	return e
+	return true
 }
 
 // life guards a process's number, which after reaping may be another's.
@@ -191,6 +197,9 @@ type life struct {
 	reaped bool          // the number is no longer ours
 	killed chan struct{} // closed with dying
 	over   atomic.Bool   // nothing is left of the group; a search for processes that left it takes time where many workers end at once
+
+	cutOff  chan struct{} // closed when its connections are no longer waited for
+	cutOnce sync.Once
 }
 
 // ask tells the worker to end: with all that it started, unless that is its own affair.

@@ -29,6 +29,7 @@ func TestMonitor(t *testing.T) {
 		{"two pause the connections", "yes cut cut cut yes", "serves serves standby reset standby serves"},
 		{"only a yes ends the pause", "yes cut cut slow yes", "serves serves standby reset standby serves"},
 		{"an isolated server does not guess", "yes +isolated slow slow slow", "serves last last standby reset"},
+		{"an isolated instance that shuts down pauses its sessions", "yes down +isolated down", "serves standby standby reset"},
 		{"after its return others are preferred", "+isolated yes -isolated yes", "last last"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -65,6 +66,8 @@ func play(ctx context.Context, steps []string) string {
 			switch steps = steps[1:]; step {
 			case "no":
 				return errors.New("no")
+			case "down":
+				return downError{"it is shutting down"}
 			case "cut":
 				return ErrCutOff
 			case "slow":

@@ -114,6 +114,8 @@ func (w *watch) verdict(ctx context.Context, isolated bool) error {
 		status = StatusNo
 	case doubted && !w.shared && holds(w.o.OtherServes):
 		w.trusted, err = false, fmt.Errorf("another instance serves now, and here %s", err.Error())
+	case isDown(err) && isolated: // a database that shuts down refuses the check, and confirms the writes of its open sessions
+		err = fmt.Errorf("%w from most servers, and %s", ErrCutOff, err.Error())
 	case !w.trusted:
 	case errors.Is(err, ErrCutOff) && errors.Is(w.before, ErrCutOff): // one slow round may be this server's own delay
 		w.trusted = false // a failover may happen meanwhile, so only a yes ends the pause

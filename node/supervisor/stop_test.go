@@ -1,0 +1,107 @@
+package supervisor
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// Another server may run the worker by then, so it must not go on for its connections' sake.
+func TestHaltOfAStoppingServerSkipsTheDrainAndLetsTheWorkerSave(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.r.hold = make(chan struct{})
+	s := b.sh(1, "trap 'sleep 1.5; echo saved; exit 0' TERM\n"+roles["ready"]+"\n"+roles["wait"])
+	s.Times.Drain = time.Hour
+	b.start(s, StartFirst)
+	worker := b.ready(1).Worker
+	var stopping sync.WaitGroup
+	stopping.Go(func() { b.sup.StopApps(func(string) bool { return true }) })
+	b.eventually("the drain", func() bool { return b.r.has("drain " + worker) })
+	b.sup.Halt("app")
+	b.stopped()
+	if stopping.Wait(); !strings.Contains(b.lines(), "saved") {
+		t.Errorf("the worker had no time to save: %s", b.lines())
+	}
+}
+
+// The shell ends at the signal, as npm does, and its child saves until the test lets it end.
+func TestUpgradeLetsTheChildOfAStoppedWorkerSave(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	gate := filepath.Join(b.dir, "gate")
+	if err := syscall.Mkfifo(gate, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := b.follow()
+	defer f.Close()
+	child := "trap 'echo saving; read x <gate; sleep 0.3; touch saved; exit 0' TERM\n" + roles["ready"] + "\n" + roles["wait"]
+	b.start(b.sh(1, "(\n"+child+"\n) &\nwait"), StartFirst)
+	shell := b.ready(1).PID
+	shellEnded := b.o.Keeper.Ended(shell)
+	b.sup.Stop("app", 0)
+	line(t, f, "saving")
+	<-shellEnded
+	const handOverLimit = 5 * time.Second
+	late := time.AfterFunc(handOverLimit, func() {
+		t.Error("the hand-over waits for the child")
+		_ = syscall.Kill(-shell, syscall.SIGKILL)
+	})
+	b.succeed(func() { late.Stop() })
+	if t.Failed() {
+		return
+	}
+	opened, err := os.OpenFile(gate, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	if _, err := opened.WriteString("\n"); err != nil {
+		t.Fatal(err)
+	}
+	b.stopped()
+	if _, err := os.Stat(filepath.Join(b.dir, "saved")); err != nil {
+		t.Errorf("the child had no time to save: %v", err)
+	}
+}
+
+// A service serves on while the apps in front of it drain.
+func TestWorkerRecoversWhileOtherAppsStop(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	b := newBench(t)
+	s := b.node(1, strings.Replace(hanging, "MS", "5000", 1))
+	s.Health.Hang = 4 * time.Second
+	b.start(s, StartFirst)
+	old := b.ready(1)
+	b.sup.StopApps(func(app string) bool { return app == "front" })
+	send(t, old.PID, syscall.SIGUSR2)
+	b.until("no connections", func(s Status) bool { return s.Busy.Ill != "" })
+	if st := b.until("recovery", func(s Status) bool { return s.Busy.Ill == "" }); st.PID != old.PID || st.Replacing != 0 {
+		t.Errorf("a stopping server has started a worker: %+v", st)
+	}
+}
+
+func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
+	for name, c := range map[string]struct {
+		events  []slotEvent
+		phase   phase
+		actions string
+	}{
+		"a stop":                {[]slotEvent{stopCommand{}}, phaseStopping, "drain w2, drain w1"},
+		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "kill w2, stop w1"},
+		"a rollback when ready": {[]slotEvent{readyEvent{"w2"}, startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
+		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "kill w2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := runningSim(t)
+			s.send(startCommand{spec: simSpec(2)})
+			s.send(c.events...)
+			s.expect(c.phase, "spawn w2 of 2, "+c.actions)
+		})
+	}
+}
