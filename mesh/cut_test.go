@@ -45,6 +45,28 @@ func TestCutIsToldOf(t *testing.T) {
 	}
 }
 
+// A draining peer's link never comes up again, but its services still have sessions.
+func TestEndOfACutIsReportedForADrainingPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, meshtest.Options{})
+		peers := w.cluster(2)
+		a, b := peers[0], peers[1]
+		w.eventually(time.Second, "link", func() bool { return a.linkUp("n1") })
+		b.Report(mesh.Load{Draining: true})
+		w.eventually(time.Second, "link down", func() bool { return !a.linkUp("n1") })
+		countReturns := func() int {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			return len(a.reachable)
+		}
+		w.net.Partition(a.host)
+		w.eventually(time.Second, "the cut", func() bool { return len(a.unreachable()) > 0 })
+		before := countReturns()
+		w.net.Heal()
+		w.eventually(time.Second, "its end", func() bool { return countReturns() == before+1 })
+	})
+}
+
 // A process that says nothing is held up, and no cut is told of while its kernel answers.
 func TestSilentProcessIsNotCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

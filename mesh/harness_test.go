@@ -32,6 +32,7 @@ type peer struct {
 	links     map[string][]bool
 	linkAt    map[string]time.Time // of the last link callback
 	cuts      []string
+	reachable []string // whom OnReachable named
 	conflicts []mesh.Member
 }
 
@@ -91,6 +92,11 @@ func (w *world) options(p *peer, self mesh.Member) mesh.Options {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.cuts = append(p.cuts, who)
+		},
+		OnReachable: func(who string) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.reachable = append(p.reachable, who)
 		},
 		OnConflict: func(existing, other mesh.Member) {
 			p.mu.Lock()

@@ -59,6 +59,9 @@ func (k *keeper) hear(e linkEvent, now time.Time) {
 	if peer.streaming && !e.up {
 		peer.downSince = now
 	}
+	if !peer.streaming && e.up && k.call.reachable != nil {
+		k.call.reachable(e.link.peer)
+	}
 	peer.streaming = e.up
 	if e.load != nil && (peer.isNews(*e.load, e.from) || peer.completedBy(*e.load, e.from)) {
 		peer.partial = false

@@ -44,6 +44,8 @@ type Options struct {
 	// to it: its host is gone, or the way is cut in one direction or both. What is open to it or from it will not get on. A process that is stopped is
 	// not told of. It must not block; it may be nil.
 	OnUnreachable func(peer string)
+	// OnReachable is told, before OnLink, that a peer's load stream delivers, also if the peer drains. It must not block; it may be nil.
+	OnReachable func(peer string)
 	RestHooks
 	// OnConflict is told that other claims the name of existing, one of which may be this node. It must not block; it may be nil.
 	OnConflict func(existing, other Member)

@@ -27,7 +27,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 		DialLoad: func(ctx context.Context, addr string) (net.Conn, error) {
 			return n.cluster.Mux.Dial(ctx, mux.Load, addr)
 		},
-		OnLoad: n.onLoad, OnLink: n.onLink, OnUnreachable: n.onUnreachable,
+		OnLoad: n.onLoad, OnLink: n.onLink, OnUnreachable: n.onUnreachable, OnReachable: n.onReachable,
 		RestHooks: mesh.RestHooks{OnFollowed: n.reportSoon, OnProbePause: n.tele.DiscountProbePause}, OnConflict: n.onConflict}
 	o.Key, o.AlsoKey = n.joiner.Keys.Gossip()
 	m, err := mesh.Open(o)
@@ -106,12 +106,13 @@ func joined(m, old mesh.Member, known bool) bool {
 // onLink notes whether a peer is heard.
 func (n *Node) onLink(peer string, up bool) {
 	n.plane.Balancer.SetLink(peer, up)
-	if up {
-		n.plane.Pauses.Returned(peer)
-	} else {
+	if !up {
 		n.plane.Proxy.DropStreams(peer)
 	}
 }
+
+// onReachable comes before onLink, or a returning instance could be taken for its own successor.
+func (n *Node) onReachable(peer string) { n.plane.Pauses.Returned(peer) }
 
 // onUnreachable resets what is relayed to a peer or came from it, for its clients wait in vain.
 func (n *Node) onUnreachable(peer string) {
