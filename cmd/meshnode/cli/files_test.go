@@ -236,8 +236,8 @@ func TestValidateAndInit(t *testing.T) {
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help validate\n")
 	}
-	for line, name := range map[string]string{"init -yaml": "meshnode.yaml", "init": "ecosystem.config.js"} {
-		path := filepath.Join(term.dir, name)
+	for _, c := range [][2]string{{"init", "ecosystem.config.js"}, {"init -yaml", "meshnode.yaml"}} {
+		line, path := c[0], filepath.Join(term.dir, c[1])
 		term.expect(t, line, exitDone, path+" is written; check it, then: meshnode deploy\n", "")
 		term.expect(t, line, exitFailed, "", "meshnode: there is a file "+path+" already; it stays as it is\n")
 	}

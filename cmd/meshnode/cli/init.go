@@ -9,11 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
+	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
 )
 
@@ -36,6 +38,9 @@ func initVerb() verb {
 				}
 				name, text := makeAppFile(c.dir, asYAML)
 				path := c.path(name)
+				if other := findOverridden(c.dir, name); other != "" {
+					return fmt.Errorf("there is an app file %s already; a new %s would be deployed in its place", c.path(other), name)
+				}
 				f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 				if errors.Is(err, fs.ErrExist) {
 					return fmt.Errorf("there is a file %s already; it stays as it is", path)
@@ -53,6 +58,20 @@ func initVerb() verb {
 	}
 }
 
+// findOverridden returns an app file of the folder that deploy takes now, and would no longer take beside a file of that name.
+func findOverridden(dir, name string) string {
+	names := appfile.Names()
+	for i, other := range names {
+		if _, err := os.Stat(filepath.Join(dir, other)); err == nil {
+			if i > slices.Index(names, name) {
+				return other
+			}
+			break
+		}
+	}
+	return ""
+}
+
 // plainWord needs no quoting in either kind of file.
 var plainWord = regexp.MustCompile(`^[A-Za-z.][\w./-]*$`)
 
@@ -68,6 +87,9 @@ func makeAppFile(dir string, asYAML bool) (file, text string) {
 	name = strings.TrimPrefix(name, "-")
 	script, args := m.Start(dir, true)
 	start := strings.Join(append([]string{script}, args...), " ")
+	if len(args) > 0 && args[0] != "start" { // as one line, a script with arguments would be taken for a shell command
+		start = "npm start"
+	}
 	if !plainWord.MatchString(strings.ReplaceAll(start, " ", "")) {
 		start = "server.js"
 	}
