@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 )
@@ -33,7 +34,9 @@ var elsewhere = map[string]string{
 	"meshnode dashboard":                                                   "TestDashboardWantsItsKey",
 	"meshnode set notify=https://hooks.slack.com/services/T000/B000/XXXX":  "TestEventsOfANight",
 	"meshnode context use test":                                            "TestContextFromElsewhere",
-	"meshnode startup -- -join 10.0.0.1:7946":                              "TestService",
+	"meshnode startup -- -join 10.0.0.1:7946":                              "TestTutorial",
+	"meshnode unstartup":                                                   "TestTutorial",
+	"meshnode force-leave <server>":                                        "TestServerThatMissesARestartIsReported",
 	"meshnode set address=10.0.0.100":                                      "TestAddressFollowsTheLivingServers",
 	"meshnode set acme_dns=/etc/meshnode/txt":                              "TestWildcardCertificate",
 	"meshnode deploy":                                                      "TestDeploy",
@@ -46,13 +49,14 @@ var elsewhere = map[string]string{
 	"meshnode -join web-2":                                                 "TestMajorityLostForGood",
 	"meshnode drain web-2":                                                 "TestDrainAndLeave",
 	"meshnode drain -undo web-2":                                           "TestDrainAndLeave",
-	"meshnode change shop -secret-env STRIPE_KEY":                          "TestSecretsOutlastAShellWithoutThem",
+	"meshnode change shop -secret-env STRIPE_KEY":                          "TestTutorial",
 	"meshnode change shop -secret-env NAME-":                               "TestSecretsOutlastAShellWithoutThem",
 }
 
 var (
-	manualSpan    = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*meshnode [^`<]+)`")
+	manualSpan    = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*meshnode [^`]+)`")
 	manualChanges = regexp.MustCompile(`meshnode (start|stop|delete|scale|rollback|serve)`)
+	codeBlock     = regexp.MustCompile("(?s)```.*?```")
 	manualNotes   = regexp.MustCompile(`\s+#.*|\s{3,}.*`)
 )
 
@@ -89,12 +93,12 @@ func TestManualCommands(t *testing.T) {
 	}
 	commands := make(map[string]string) // and the pages that show them
 	for _, page := range append(pages, "../../README.md") {
-		if name := filepath.Base(page); slices.Contains(suite.ServicePages, name) || isTutorial(name) {
-			continue // TestServiceExamples and TestTutorial run them
-		}
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if name := filepath.Base(page); slices.Contains(suite.ServicePages, name) || isTutorial(name) {
+			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples and TestTutorial run these
 		}
 		for _, c := range manualCommands(string(text)) {
 			if filepath.Base(page) != deployPage || elsewhere[c] != "" { // TestDeployPageCommands runs the others
@@ -141,6 +145,10 @@ func TestManualCommands(t *testing.T) {
 	// Names are of this server, targets of make are only looked up, what follows a log is ended, and some need something to be there.
 	here := strings.NewReplacer("/etc/nginx", "nginx.conf", "web-2", "h1", "make ", "make -n -C "+top+" ", "meshnode logs -f", "timeout --preserve-status -s INT 2 meshnode logs -f", " ...", " server.js",
 		"meshnode start ecosystem", "cd shop && meshnode start ecosystem", "meshnode rollback", "meshnode reload api && meshnode rollback")
+	next := fixture.Another(t, "meshnode-next")
+	placeholders := strings.NewReplacer("<app>", "api", "<command>", "deploy", "<binary>", next, "<path on the server>", next,
+		"reload migrate", "reload api", "reload shop", "reload api", "exec shop", "exec api", "logs -f shop", "logs -f api",
+		"meshnode init", "rm -f meshnode.yaml; meshnode init") // import has written one
 	run := func(line string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
@@ -160,7 +168,7 @@ func TestManualCommands(t *testing.T) {
 		if strings.Contains(c, "meshnode start") {
 			n.Must("delete", "all")
 		}
-		out, err := run(here.Replace(c))
+		out, err := run(here.Replace(placeholders.Replace(c)))
 		t.Logf("%s\n%s", c, out)
 		if err != nil {
 			t.Errorf("%s: %s: %v\n%s", commands[c], c, err, out)

@@ -40,6 +40,7 @@ func lostCluster(t *testing.T, d *debianLab) {
 	d.await(1, ask(2, "/uploads/new"), "a picture")
 	d.blocks = steps
 	d.follow(1)
+	d.sh(1, "tar -xf backup.snap shared/h1/shop; test -d shared/h1/shop")
 	d.sh(1, "mv backup.snap shop.dump "+offSite)
 
 	for i, n := range d.nodes {

@@ -30,7 +30,7 @@ type Location struct {
 	Port int `json:"port,omitempty"`
 	// MaxBody is the largest body of a request (bytes); 0 for that of the app.
 	MaxBody int64 `json:"max_body,omitempty"`
-	// ResponseTimeout is how long a worker may take until its answer begins (seconds); 0 for that of the app, negative for no limit.
+	// ResponseTimeout is how long a worker may take until its response begins (seconds); 0 for that of the app, negative for no limit.
 	ResponseTimeout float64 `json:"response_timeout,omitempty"`
 	// RateLimit bounds the requests of one client here, beside requests elsewhere; zero for that of the app.
 	RateLimit Rate `json:"rate_limit,omitzero"`
@@ -42,7 +42,7 @@ type Redirect struct {
 	From string `json:"from"`
 	// To is a path or a URL. Its "/*" is replaced by the part that From matched.
 	To string `json:"to"`
-	// Code is the status of the answer.
+	// Code is the status of the response.
 	Code int `json:"code"`
 }
 

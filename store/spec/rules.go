@@ -28,7 +28,7 @@ const (
 // Anybody is the entry of Allow and Deny that stands for all addresses.
 const Anybody = "all"
 
-// Rules say which clients an app's requests may come from, and what the servers change in requests and answers.
+// Rules say which clients an app's requests may come from, and what the servers change in requests and responses.
 type Rules struct {
 	// Headers are changes to the fields of answers, and RequestHeaders to the fields of requests: "Name: value" sets a field, "Name:" takes it away, and "+Name: value" adds one.
 	Headers        []string `json:"headers,omitempty"`

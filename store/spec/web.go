@@ -66,7 +66,7 @@ type Web struct {
 	TLS TLSMode `json:"tls,omitempty"`
 	// Sticky is what makes all requests of a client go to one worker; empty for StickyNone.
 	Sticky Sticky `json:"sticky,omitempty"`
-	// Root is the absolute path of a folder whose files the node itself answers with.
+	// Root is the absolute path of a folder whose files the node itself serves.
 	Root string `json:"root,omitempty"`
 	// MaxBody is the largest body of a request (bytes); 0 for no limit.
 	MaxBody int64 `json:"max_body,omitempty"`

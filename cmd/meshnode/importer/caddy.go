@@ -15,7 +15,7 @@ func caddyReasons() reasons {
 	r := reasons{}
 	r.because("log log_skip log_name log_append skip_log tracing vars map push timeouts", "")            // harmless
 	r.because("internal basicauth basic_auth header request_header encode gzip bind root try_files", "") // read elsewhere
-	r.because("intercept errors", "answers go out as the app makes them; change them there")
+	r.because("intercept errors", "responses go out as the app makes them; change them there")
 	r.because("fs ext index", "files come from the folder in root, and the page of a folder is index.html")
 	r.known("metrics", "numbers are at 127.0.0.1:7947/metrics of each server")
 	r.because("copy_response_headers", whyVariable)
@@ -26,7 +26,7 @@ func caddyReasons() reasons {
 	r.unless("rate_limit", "", reason{why: "write into the app: rate_limit: 100/m, with the numbers that you have", open: true})
 	r.because("templates", "files go out as they are; make pages in the app")
 	r.because("acme_server", "no certificates are given to others")
-	r.known("cache", "answers are not kept on the server; browsers and CDNs keep them as Cache-Control says")
+	r.known("cache", "responses are not kept on the server; browsers and CDNs keep them as Cache-Control says")
 	return r
 }
 

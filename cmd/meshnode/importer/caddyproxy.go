@@ -127,7 +127,7 @@ func (v *caddySite) setting(d directive, to *service, r *rules) {
 	case "trusted_proxies":
 		r.whole = append(r.whole, entry{key: "trusted_proxies", value: list(networks(d.args))})
 	case "dynamic", "handle_response", "replace_status", "copy_response", "rewrite", "method":
-		v.notes.add(d, "requests and answers go through as they are; do it in the app")
+		v.notes.add(d, "requests and responses go through as they are; do it in the app")
 	default:
 		if !listed(harmlessOfProxy, d.name) && !strings.HasPrefix(d.name, "health_") && !strings.HasPrefix(d.name, "@") {
 			v.notes.add(d, whyUnknown)

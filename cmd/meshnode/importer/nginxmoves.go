@@ -36,7 +36,7 @@ func (v *server) pages(s scope) map[string]string {
 			continue
 		}
 		if s.last("proxy_intercept_errors").arg(0) == "on" {
-			v.notes.add(d, "errors that the app answers with go out as they are; have it show this page")
+			v.notes.add(d, "the app's error responses go out as they are; have it show this page")
 		}
 		for _, word := range d.args[:len(d.args)-1] {
 			if n, err := strconv.Atoi(word); err == nil && n >= 400 && n < 600 && n != 497 {

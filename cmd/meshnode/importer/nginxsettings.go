@@ -20,7 +20,7 @@ func addNginxSettings(r reasons) {
 	r.unless("limit_req_dry_run limit_conn_dry_run", "off", reason{why: "the limits are enforced now; take them out if they were a trial"})
 	r.unless("ntlm", "", reason{why: "clients share the connections to the app, so NTLM does not work; use another kind of login"})
 	r.unless("ssl_conf_command", "", reason{why: "OpenSSL is not used; see whether this setting kept clients out"})
-	r.unless("pagespeed concat", "off", reason{why: "answers and files go out as they are; do it in the app"})
+	r.unless("pagespeed concat", "off", reason{why: "responses and files go out as they are; do it in the app"})
 
 	r.unless("merge_slashes", "on", reason{why: "//a gets the app and the rules of /a, and reaches the app as it came", done: true})
 	r.unless("proxy_http_version", "1.1", reason{why: "the app gets requests in HTTP/1.1", done: true})

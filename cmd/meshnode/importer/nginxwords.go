@@ -54,8 +54,8 @@ func nginxReasons() reasons {
 		fastcgi_connect_timeout fastcgi_send_timeout fastcgi_busy_buffers_size fastcgi_temp_file_write_size uwsgi_param uwsgi_read_timeout uwsgi_send_timeout uwsgi_buffering
 		proxy_ssl_certificate proxy_ssl_certificate_key proxy_ssl_name proxy_ssl_protocols proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify
 		grpc_set_header grpc_read_timeout grpc_send_timeout`, "") // the neighbouring directives say it
-	r.known("proxy_cache fastcgi_cache", "answers are not kept on the server; browsers and CDNs keep them as Cache-Control says")
-	r.known("limit_rate limit_rate_after proxy_limit_rate", "answers go out as fast as clients take them")
+	r.known("proxy_cache fastcgi_cache", "responses are not kept on the server; browsers and CDNs keep them as Cache-Control says")
+	r.known("limit_rate limit_rate_after proxy_limit_rate", "responses go out as fast as clients take them")
 	r.known("http3 http3_hq quic_retry", knowHTTP3)
 	r.known("autoindex", knowListing)
 	r.because("proxy_cookie_path proxy_cookie_domain", "cookies go out as the app sets them; set their path and domain there")
@@ -71,7 +71,7 @@ func nginxReasons() reasons {
 	r.because("mail", whyOther)
 	r.because("modsecurity_rules_file modsecurity_rules", "requests are not searched for attacks; a CDN or another proxy in front does that")
 	r.because("sub_filter sub_filter_once sub_filter_types body_filter_by_lua_block content_by_lua_block rewrite_by_lua_block js_import js_content perl_set lua_package_path",
-		"nothing is done to requests and answers on their way; do it in the app")
+		"nothing is done to requests and responses on their way; do it in the app")
 	r.because("split_clients mirror", "all requests are treated alike; tell them apart in the app")
 	r.because("if", whyIf)
 	addNginxSettings(r)

@@ -18,6 +18,8 @@ func (w *world) changeDatabasePassword() {
 	}
 	const psql = ` | ssh root@web-1 'cd /; runuser -u postgres -- psql -v ON_ERROR_STOP=1'`
 	w.follow(block{code: `echo "` + strings.Replace(statements[0][1], "...", "second", 1) + `"` + psql, output: "CREATE ROLE"})
+	w.follow(block{code: `ssh root@web-1 "psql -Atq postgres://shop2:second@127.0.0.1/shop -c 'create table later ()' -c '\dt later'"`,
+		output: "public|later|table|shop"}) // or a third user would have no rights on it
 	w.follow(block{code: "DATABASE_URL=postgres://shop2:second@127.0.0.1/shop meshnode change shop -secret-env DATABASE_URL"})
 	w.follow(block{code: `echo "` + statements[1][1] + `"` + psql, output: "ALTER ROLE"})
 	// New workers have no connection from before the first user was locked.
@@ -40,4 +42,32 @@ func (w *world) addServerByHand() {
 	}
 	w.await("meshnode members | grep 'web-2 .* alive'")
 	w.await("ssh root@web-2 'pgrep -u meshnode -f server.js'")
+}
+
+// replaceLostPassword does what the tutorial tells a reader who has closed the terminal.
+func (w *world) replaceLostPassword(text string) {
+	statement := regexp.MustCompile("`(alter user [^`]+)`").FindStringSubmatch(text)
+	if statement == nil {
+		w.t.Fatalf("there is no statement in %q", text)
+	}
+	w.follow(block{code: `password=another; echo "` + statement[1] + `" | ssh root@web-1 'cd /; runuser -u postgres psql'`,
+		output: "ALTER ROLE"})
+}
+
+// repeatPurge goes back although the database has moved, which must delete nothing.
+func (w *world) repeatPurge(goBack block) {
+	purge, _, _ := strings.Cut(goBack.code, "\n")
+	if _, err := w.run(purge); err == nil {
+		w.t.Fatalf("%s has run on the only current database", purge)
+	}
+}
+
+// switchServiceOnAndOff runs the short forms of the pages about PM2 and servers on an empty web-3.
+func (w *world) switchServiceOnAndOff() {
+	w.bootServer(3)
+	w.await("scp ~/meshnode-linux root@web-3:/usr/local/bin/meshnode")
+	w.await(`echo "MESHNODE_KEY=$(cat ~/cluster.key)" | ssh root@web-3 'mkdir -p /etc/meshnode; umask 077; cat >/etc/meshnode/meshnode.env'`)
+	w.follow(block{code: "ssh root@web-3 'meshnode startup -- -join 10.0.0.1:7946 && systemctl enable --now meshnode'"})
+	w.await("meshnode members | grep 'web-3 .* alive'")
+	w.follow(block{code: "ssh root@web-3 'meshnode unstartup && ! pgrep -x meshnode'", output: "meshnode.service is stopped and removed"})
 }

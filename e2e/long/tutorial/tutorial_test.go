@@ -41,8 +41,13 @@ func readBlocks(t *testing.T, page string) (blocks []block) {
 func TestTutorial(t *testing.T) {
 	w := newWorld(t)
 	blocks := append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...)
+	var goBack block
 	for i, b := range blocks {
 		switch {
+		case strings.Contains(b.before, "Keep this terminal open"):
+			w.replaceLostPassword(b.before)
+		case strings.Contains(b.before, "Take a new backup"):
+			w.repeatPurge(goBack)
 		case strings.Contains(b.before, "At your DNS provider"):
 			w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir")
 		case strings.Contains(b.before, "All three servers are gone"):
@@ -51,12 +56,14 @@ func TestTutorial(t *testing.T) {
 		}
 		w.follow(b)
 		if strings.Contains(b.before, "so that you can begin again") {
+			goBack = b
 			w.follow(blocks[i-2])
 			w.follow(blocks[i-1])
 		}
 	}
 	w.changeDatabasePassword()
 	w.addServerByHand()
+	w.switchServiceOnAndOff()
 }
 
 // followReadme uses the three servers up: the README's first screen shows a first deploy to such a cluster.
