@@ -57,13 +57,18 @@ func TestEndOfACutIsReportedForADrainingPeer(t *testing.T) {
 		countReturns := func() int {
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			return len(a.reachable)
+			return len(a.returns)
 		}
 		w.net.Partition(a.host)
 		w.eventually(time.Second, "the cut", func() bool { return len(a.unreachable()) > 0 })
 		before := countReturns()
 		w.net.Heal()
 		w.eventually(time.Second, "its end", func() bool { return countReturns() == before+1 })
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.returns[0] != 0 {
+			t.Error("the link was reported before the peer was reachable")
+		}
 	})
 }
 

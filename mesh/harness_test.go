@@ -32,7 +32,7 @@ type peer struct {
 	links     map[string][]bool
 	linkAt    map[string]time.Time // of the last link callback
 	cuts      []string
-	reachable []string // whom OnReachable named
+	returns   []int // at each return of a peer, how many link callbacks it had had
 	conflicts []mesh.Member
 }
 
@@ -88,15 +88,14 @@ func (w *world) options(p *peer, self mesh.Member) mesh.Options {
 			p.links[from] = append(p.links[from], up)
 			p.linkAt[from] = time.Now()
 		},
-		OnUnreachable: func(who string) {
+		OnReachable: func(who string, reachable bool) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.cuts = append(p.cuts, who)
-		},
-		OnReachable: func(who string) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.reachable = append(p.reachable, who)
+			if reachable {
+				p.returns = append(p.returns, len(p.links[who]))
+			} else {
+				p.cuts = append(p.cuts, who)
+			}
 		},
 		OnConflict: func(existing, other mesh.Member) {
 			p.mu.Lock()
@@ -215,7 +214,7 @@ func (p *peer) linked(from string) ([]bool, time.Time) {
 	return append([]bool(nil), p.links[from]...), p.linkAt[from]
 }
 
-// unreachable returns whom OnUnreachable named.
+// unreachable returns whom OnReachable named as unreachable.
 func (p *peer) unreachable() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

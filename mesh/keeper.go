@@ -25,11 +25,10 @@ const (
 
 // callbacks are what the keeper tells others; each may be nil.
 type callbacks struct {
-	load        func(peer string, l Load, receivedAt time.Time)
-	link        func(peer string, up bool)
-	unreachable func(peer string)
-	reachable   func(peer string)
-	conflict    func(existing, other Member)
+	load      func(peer string, l Load, receivedAt time.Time)
+	link      func(peer string, up bool)
+	reachable func(peer string, is bool)
+	conflict  func(existing, other Member)
 }
 
 // keeper is the one goroutine that owns the roster, the links and the records, and calls the callbacks.
@@ -59,7 +58,7 @@ type keeper struct {
 func newKeeper(m *Mesh, box *inbox, o Options) *keeper {
 	return &keeper{
 		mesh: m, facts: m.facts, inbox: box, dialLoad: o.DialLoad,
-		call: callbacks{o.OnLoad, o.OnLink, o.OnUnreachable, o.OnReachable, o.OnConflict}, watchers: newWatchers(),
+		call: callbacks{o.OnLoad, o.OnLink, o.OnReachable, o.OnConflict}, watchers: newWatchers(),
 		roster: newRoster(o.Self.Name), links: make(map[string]*link), events: make(chan linkEvent, linkEvents),
 	}
 }

@@ -51,8 +51,8 @@ func (k *keeper) hear(e linkEvent, now time.Time) {
 	}
 	peer := k.roster.entries[e.link.peer]
 	if e.cut {
-		if k.call.unreachable != nil {
-			k.call.unreachable(e.link.peer)
+		if k.call.reachable != nil {
+			k.call.reachable(e.link.peer, false)
 		}
 		return
 	}
@@ -60,7 +60,7 @@ func (k *keeper) hear(e linkEvent, now time.Time) {
 		peer.downSince = now
 	}
 	if !peer.streaming && e.up && k.call.reachable != nil {
-		k.call.reachable(e.link.peer)
+		k.call.reachable(e.link.peer, true)
 	}
 	peer.streaming = e.up
 	if e.load != nil && (peer.isNews(*e.load, e.from) || peer.completedBy(*e.load, e.from)) {

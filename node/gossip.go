@@ -27,7 +27,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 		DialLoad: func(ctx context.Context, addr string) (net.Conn, error) {
 			return n.cluster.Mux.Dial(ctx, mux.Load, addr)
 		},
-		OnLoad: n.onLoad, OnLink: n.onLink, OnUnreachable: n.onUnreachable, OnReachable: n.onReachable,
+		OnLoad: n.onLoad, OnLink: n.onLink, OnReachable: n.onReachable,
 		RestHooks: mesh.RestHooks{OnFollowed: n.reportSoon, OnProbePause: n.tele.DiscountProbePause}, OnConflict: n.onConflict}
 	o.Key, o.AlsoKey = n.joiner.Keys.Gossip()
 	m, err := mesh.Open(o)
@@ -111,11 +111,12 @@ func (n *Node) onLink(peer string, up bool) {
 	}
 }
 
-// onReachable comes before onLink, or a returning instance could be taken for its own successor.
-func (n *Node) onReachable(peer string) { n.plane.Pauses.Returned(peer) }
-
-// onUnreachable resets what is relayed to a peer or came from it, for its clients wait in vain.
-func (n *Node) onUnreachable(peer string) {
+// onReachable resets what is relayed to a lost peer or came from it, for its clients wait in vain.
+func (n *Node) onReachable(peer string, reachable bool) {
+	if reachable { // before onLink, or a returning instance could be taken for its own successor
+		n.plane.Pauses.Returned(peer)
+		return
+	}
 	n.log.Warn("nothing gets through to a peer, or back; what was relayed between the two is reset, except for services", "peer", peer)
 	n.plane.Pauses.Lost(peer)
 }

@@ -185,7 +185,7 @@ func (s *Supervisor) adopt(k keeper.Kept, r record) {
 			p.Uncaught = u.Addrs
 		}
 	}
-	p.life.reaped, p.life.asked = k.Reaped, r.Asked
+	p.life.reaped, p.life.reapedBefore, p.life.asked = k.Reaped, k.Reaped, r.Asked
 	p.asked.Store(len(r.Listens) > 0)
 	p.reports.Store(r.Reports)
 	p.opened.Store(int64(r.Opened))

@@ -5,6 +5,10 @@ import "time"
 // trialAfter is how long all workers of an app fail their health check before a fresh one is tried beside them.
 const trialAfter = 2 * time.Minute
 
+// blameLooks is how many looks must find a worker ill on its own before it is replaced. With frequent checks it is ailing at the first.
+// Other servers may see their workers fail only at the second, and their reports arrive after it.
+const blameLooks = 3
+
 // healthTally counts the workers of one app on this server.
 type healthTally struct {
 	all, well int

@@ -1,9 +1,6 @@
 package supervisor
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // The restart curve: PM2's exp_backoff_restart_delay, on by default.
 const (
@@ -57,20 +54,3 @@ func (b *backoff) next(r Restart, last run, now time.Time) (delay time.Duration,
 func restAfter(failures int) time.Duration {
 	return min(time.Second<<min(failures-1, 5), backoffReset)
 }
-
-// stays reports whether a worker that ended by itself is not to be started again.
-func (p *process) stays() bool { return p.spec.Restart.Off || p.meant() }
-
-// meant reports whether the app declares that its exit code is no failure.
-func (p *process) meant() bool {
-	return p.end.code() >= 0 && slices.Contains(p.spec.Restart.StopExitCodes, p.end.code())
-}
-
-// worked reports whether a worker ended as a program does that has done its work: in order, without ever having served, or as its app declares. One
-// that was to serve has failed.
-func (p *process) worked() bool {
-	return p.meant() || p.end.code() == 0 && !p.mustServe() && !p.asked.Load()
-}
-
-// mustServe reports whether clients are known to come to the worker's app: it says so, or has listened before.
-func (p *process) mustServe() bool { return p.spec.Serves || len(p.spec.Clients) > 0 }

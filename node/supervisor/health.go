@@ -39,7 +39,7 @@ type health struct {
 	closed bool // the last check was refused: the worker does not listen
 
 	allFail time.Time // when it was first left alone because all workers of its app fail; the minder owns it
-	blamed  bool      // at the last look it was ill, and not for a shared cause; the minder owns it
+	blamed  int       // looks in a row at which it was ill, and not for a shared cause; the minder owns it
 }
 
 // checked reports whether the worker is asked. A Node.js worker that only had to accept is watched by its pulse.

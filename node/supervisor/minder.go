@@ -93,7 +93,7 @@ func (m *minder) run() {
 			m.beats.check()
 		case <-m.sup.frozen:
 			return
-		case <-m.sup.ending:
+		case <-m.sup.hurry:
 			return
 		}
 	}
@@ -149,10 +149,11 @@ func (m *minder) lookAt(p *process, app healthTally, before time.Duration, now t
 	ill := p.illness()
 	lastResort := ill != "" && app.well == 0 && p.health.listens()
 	shared := lastResort && hasSharedCause(p, app)
-	// With frequent checks a worker is ailing before the others are known to fail too, so one look is not enough.
-	blamedBefore := p.health.blamed
-	p.health.blamed = ill != "" && !shared
-	if shared && awaitRecovery(p, app, now) || blamedBefore && p.health.blamed && p.ailing() {
+	p.health.blamed++
+	if ill == "" || shared {
+		p.health.blamed = 0
+	}
+	if shared && awaitRecovery(p, app, now) || p.health.blamed >= blameLooks && p.ailing() {
 		m.again(p, renewal{worker: p.ID, reason: ill}, now)
 	}
 	// One that never listened keeps no client waiting: it may compute for as long as it likes, unless its app says otherwise.

@@ -25,6 +25,9 @@ func (c startCommand) apply(t *transition) {
 		t.cancelSuccessor()
 		t.status.Replacing = 0
 	case t.phase != phaseNew && c.spec.Release == t.wantedRelease(): // the planner's snapshot was older than its last command
+	case c.order == StopFirst: // nothing may run beside that release
+		t.endSuccessor(false)
+		t.changeRelease(c)
 	default:
 		t.cancelSuccessor()
 		t.changeRelease(c)

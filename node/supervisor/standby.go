@@ -145,7 +145,8 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 	cancel()
 	running.Wait()
 	// The external program outlives its placeholder. After a hand-over the placeholder is still there.
-	if p.spec.Health.Service.Connect != "" && p.life.over.Load() && checks.Serves.Reset() {
+	missEnd := p.spec.Health.Service.Connect != "" || checks.Serves.IsPaused()
+	if missEnd && p.life.over.Load() && checks.Serves.Reset() {
 		o.OnReset()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -75,7 +76,7 @@ func TestWorkerRecoversWhileOtherAppsStop(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, strings.Replace(hanging, "MS", "5000", 1))
-	s.Health.Hang = 4 * time.Second
+	s.Health.Hang = 2 * time.Second
 	b.start(s, StartFirst)
 	old := b.ready(1)
 	b.sup.StopApps(func(app string) bool { return app == "front" })
@@ -83,6 +84,46 @@ func TestWorkerRecoversWhileOtherAppsStop(t *testing.T) {
 	b.until("no connections", func(s Status) bool { return s.Busy.Ill != "" })
 	if st := b.until("recovery", func(s Status) bool { return s.Busy.Ill == "" }); st.PID != old.PID || st.Replacing != 0 {
 		t.Errorf("a stopping server has started a worker: %+v", st)
+	}
+}
+
+func countResets(b *bench) *atomic.Int32 {
+	var resets atomic.Int32
+	b.sup.o.Service.OnReset = func(Worker) { resets.Add(1) }
+	return &resets
+}
+
+func TestHaltResetsTheSessionsOfAService(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	resets := countResets(b)
+	b.start(b.service(1, "true"), StartFirst)
+	b.ready(1)
+	b.sup.Halt("app")
+	if b.stopped(); resets.Load() != 1 {
+		t.Errorf("%d resets, want 1", resets.Load())
+	}
+}
+
+// The worker refuses its check after the signal and lives on, as PostgreSQL does for its sessions.
+func TestIsolatedDatabaseThatStopsHasItsSessionsPausedAndThenReset(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	b := newBench(t)
+	resets := countResets(b)
+	b.sup.o.Service.Isolated = func(string) bool { return true }
+	s := b.node(1, `const server = require('net').createServer((c) => c.destroy()).listen(process.env.PORT, '127.0.0.1');
+		process.on('SIGTERM', () => server.close());
+		setInterval(() => {}, 1000);`)
+	s.Mode, s.Serves, s.Times.Kill = ModePort, true, 3*time.Second
+	s.Health = Health{Interval: time.Second, Timeout: time.Second, Fall: 3, Service: Service{Database: "postgres-primary"}}
+	b.start(s, StartFirst)
+	if b.ready(1); resets.Load() != 0 {
+		t.Fatal("sessions were paused before the stop")
+	}
+	b.sup.Stop("app", 0)
+	if b.stopped(); resets.Load() != 2 {
+		t.Errorf("%d pauses and resets, want one of each", resets.Load())
 	}
 }
 
@@ -95,6 +136,7 @@ func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
 		"a stop":                {[]slotEvent{stopCommand{}}, phaseStopping, "drain w2, drain w1"},
 		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "kill w2, stop w1"},
 		"a rollback when ready": {[]slotEvent{readyEvent{"w2"}, startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
+		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRestarting, "kill w2, drain w1"},
 		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "kill w2"},
 	} {
 		t.Run(name, func(t *testing.T) {

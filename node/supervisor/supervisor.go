@@ -115,15 +115,24 @@ type experience struct {
 type ends struct {
 	hurry   chan struct{} // closed when nothing is waited for any more
 	frozen  chan struct{} // closed when all is handed over
-	ending  chan struct{} // closed when Close has stopped the workers
+	ending  chan struct{} // closed by Close and StopApps
 	drained chan struct{} // closed when connections are not waited for any more
+}
+
+func (e *ends) isStopping() bool {
+	select {
+	case <-e.ending:
+		return true
+	default:
+		return false
+	}
 }
 
 // New returns a Supervisor with no workers. It needs Close, or HandOver.
 func New(o Options) *Supervisor {
 	s := &Supervisor{o: o, log: o.Logger.Named("supervisor"), meter: meter{o.Metrics},
-		book:    output.Open(output.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
-		ends:    ends{hurry: make(chan struct{}), frozen: make(chan struct{}), ending: make(chan struct{}), drained: make(chan struct{})},
+		book: output.Open(output.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
+		ends: ends{hurry: make(chan struct{}), frozen: make(chan struct{}), ending: make(chan struct{}), drained: make(chan struct{})},
 		changed: make(chan struct{}, 1), slots: make(map[string]map[int]*slot), starved: newStarvation()}
 	if o.Cgroups {
 		s.groups = cgroup.Open("/proc/self/mounts", "/proc/self/cgroup", os.Getppid())
@@ -252,6 +261,7 @@ const killGrace = 30 * time.Second
 func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 	s.mu.Lock()
 	if !s.closed {
+		close(s.ending)
 		time.AfterFunc(DrainLimit, func() { close(s.drained) })
 	}
 	s.closed = true
@@ -288,28 +298,21 @@ func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 // Close drains and ends all workers, hurrying when the context ends, and returns when none is left. Nothing is started after it.
 func (s *Supervisor) Close(ctx context.Context) {
 	defer s.book.Close()
-	defer context.AfterFunc(ctx, func() { s.closeOnce(s.hurry) })()
+	hurry := func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		select {
+		case <-s.hurry:
+		default:
+			close(s.hurry)
+		}
+	}
+	defer context.AfterFunc(ctx, hurry)()
 	ended := s.StopApps(func(string) bool { return true })
-	s.closeOnce(s.ending)
+	hurry() // it ends the minder
 	if ended {
 		s.wg.Wait()
 	}
-}
-
-func (s *Supervisor) closeOnce(c chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	select {
-	case <-c:
-	default:
-		close(c)
-	}
-}
-
-func (s *Supervisor) isStopping() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.closed
 }
 
 // Halt ends the workers of an app without waiting for their connections, within a second or so, and empties their slots. It returns at once.

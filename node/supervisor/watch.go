@@ -155,38 +155,46 @@ func (p *process) awaitEnd() bool {
 		return false
 	}
 	p.unroute() // before the offers in flight are settled, so that none comes back to it
-	return !p.reap() || p.awaitGroup()
-}
-
-// reap takes the ended process off the kernel's table and ends the rest of its group, unless that was told to end and may still be at it.
-func (p *process) reap() (groupEnds bool) {
-	p.life.mu.Lock()
-	defer p.life.mu.Unlock()
-	patient := p.life.asked && !p.life.dying
-	if !patient && !p.spec.Account.LeaveTree && !p.life.reaped { // a former run of the node may have reaped it
-		_ = syscall.Kill(-p.PID, syscall.SIGKILL)
+	remains := p.reap()
+	if remains == nil {
+		return true
 	}
-	p.end.status, p.end.err = p.sup.o.Keeper.Reap(p.PID)
-	p.life.reaped = true
-	return patient && !p.spec.Account.LeaveTree
-}
-
-// awaitGroup gives the rest of the group its time to end. It returns false if the worker is to be handed over before that.
-func (p *process) awaitGroup() bool {
 	t := time.NewTicker(groupPoll)
 	defer t.Stop()
-	// While one of the group is left, the kernel gives its number to no other.
-	for p.sup.o.Keeper.GroupLives(p.PID) {
+	for remains() {
 		select {
 		case <-t.C:
 		case <-p.sup.frozen:
 			return false
 		case <-p.life.killed:
-			_ = syscall.Kill(-p.PID, syscall.SIGKILL)
+			// While one of the group is left, the kernel gives its number to no other. Between two nodes nobody has watched that.
+			if !p.life.reapedBefore {
+				_ = syscall.Kill(-p.PID, syscall.SIGKILL)
+			}
 			return true
 		}
 	}
 	return true
+}
+
+// reap takes the ended process off the kernel's table and ends the rest of its group. If the group was told to end and may still be at it,
+// reap returns a function that reports whether any of it remains.
+func (p *process) reap() (remains func() bool) {
+	p.life.mu.Lock()
+	defer p.life.mu.Unlock()
+	patient := p.life.asked && !p.life.dying
+	if !patient && !p.spec.Account.LeaveTree && !p.life.reapedBefore {
+		_ = syscall.Kill(-p.PID, syscall.SIGKILL)
+	}
+	p.end.status, p.end.err = p.sup.o.Keeper.Reap(p.PID)
+	p.life.reaped = true
+	switch {
+	case !patient || p.spec.Account.LeaveTree:
+		return nil
+	case p.life.reapedBefore:
+		return func() bool { return len(procfs.Marked([]byte(procfs.RunVariable+"="+p.run+"\x00"), nil)) > 0 }
+	}
+	return func() bool { return p.sup.o.Keeper.GroupLives(p.PID) }
 }
 
 // life guards a process's number, which after reaping may be another's.
@@ -200,6 +208,8 @@ type life struct {
 
 	cutOff  chan struct{} // closed when its connections are no longer waited for
 	cutOnce sync.Once
+
+	reapedBefore bool // by a former process of the node
 }
 
 // ask tells the worker to end: with all that it started, unless that is its own affair.
@@ -262,7 +272,7 @@ func (p *process) lastWord() Exit {
 		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.retired.reason, p.retired.reason
 	case p.retired != nil:
 		e.Reason += ", asked to stop"
-	case !p.ready && !p.worked() && (p.mustServe() || !p.stays()): // a job has nothing to be ready for
+	case !p.ready && !p.worked() && (p.spec.mustServe() || !p.stays()): // a job has nothing to be ready for
 		e.Reason += " before it was ready"
 	}
 	if e.Cause.Finished = p.retired == nil && p.worked(); p.retired != nil || e.Cause.Finished {

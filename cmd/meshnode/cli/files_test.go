@@ -236,10 +236,12 @@ func TestValidateAndInit(t *testing.T) {
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help validate\n")
 	}
-	for _, c := range [][2]string{{"init", "ecosystem.config.js"}, {"init -yaml", "meshnode.yaml"}} {
+	for _, c := range [][3]string{{"init", "ecosystem.config.js", ""}, {"init -yaml", "meshnode.yaml", " meshnode.yaml"}} {
 		line, path := c[0], filepath.Join(term.dir, c[1])
-		term.expect(t, line, exitDone, path+" is written; check it, then: meshnode deploy\n", "")
-		term.expect(t, line, exitFailed, "", "meshnode: there is a file "+path+" already; it stays as it is\n")
+		term.expect(t, line, exitDone, path+" is written; check it, then: meshnode deploy"+c[2]+"\n", "")
+		if term.run(t, line) != exitFailed || !strings.HasSuffix(term.errs.String(), "there is a file "+path+" already; it stays as it is\n") {
+			t.Errorf("%s again: %s", line, term.errs)
+		}
 	}
 	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is good: 1 app: "+filepath.Base(term.dir)+"\n", "")
 }

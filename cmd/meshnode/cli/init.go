@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,7 +23,7 @@ func initVerb() verb {
 		name: "init", aliases: []string{"ecosystem"}, brief: "write an app file to start from",
 		more: []string{
 			"It writes ecosystem.config.js (.cjs in an ES module), or meshnode.yaml with -yaml, and replaces",
-			"no file. The app's name and script come from package.json.",
+			"or overrides no app file. The app's name and script come from package.json.",
 		},
 		examples: []string{"meshnode init", "meshnode init -yaml"},
 		declare: func(set *flag.FlagSet) action {
@@ -38,7 +37,12 @@ func initVerb() verb {
 				}
 				name, text := makeAppFile(c.dir, asYAML)
 				path := c.path(name)
-				if other := findOverridden(c.dir, name); other != "" {
+				next := "meshnode deploy"
+				switch other := c.usualFile(); {
+				case other == "" || other == name:
+				case rankAppFile(other) < rankAppFile(name):
+					next += " " + name
+				default:
 					return fmt.Errorf("there is an app file %s already; a new %s would be deployed in its place", c.path(other), name)
 				}
 				f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
@@ -52,25 +56,14 @@ func initVerb() verb {
 				if err := errors.Join(err, f.Close()); err != nil {
 					return fmt.Errorf("write the app file: %w", err)
 				}
-				return c.print("%s is written; check it, then: meshnode deploy", path)
+				return c.print("%s is written; check it, then: %s", path, next)
 			}
 		},
 	}
 }
 
-// findOverridden returns an app file of the folder that deploy takes now, and would no longer take beside a file of that name.
-func findOverridden(dir, name string) string {
-	names := appfile.Names()
-	for i, other := range names {
-		if _, err := os.Stat(filepath.Join(dir, other)); err == nil {
-			if i > slices.Index(names, name) {
-				return other
-			}
-			break
-		}
-	}
-	return ""
-}
+// rankAppFile is a file's place among those that deploy looks for.
+func rankAppFile(name string) int { return slices.Index(appfile.Names(), strings.ToLower(name)) }
 
 // plainWord needs no quoting in either kind of file.
 var plainWord = regexp.MustCompile(`^[A-Za-z.][\w./-]*$`)
@@ -87,7 +80,7 @@ func makeAppFile(dir string, asYAML bool) (file, text string) {
 	name = strings.TrimPrefix(name, "-")
 	script, args := m.Start(dir, true)
 	start := strings.Join(append([]string{script}, args...), " ")
-	if len(args) > 0 && args[0] != "start" { // as one line, a script with arguments would be taken for a shell command
+	if len(args) > 0 && strings.HasPrefix(m.Scripts["start"], "node "+script) { // as one line, a script with arguments would be taken for a shell command
 		start = "npm start"
 	}
 	if !plainWord.MatchString(strings.ReplaceAll(start, " ", "")) {

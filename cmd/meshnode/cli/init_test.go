@@ -8,15 +8,15 @@ import (
 
 func TestInitDoesNotOverrideAnAppFile(t *testing.T) {
 	term := offline(t)
-	withFile(t, term, "meshnode.yaml", "apps: [{ name: shop, script: server.js, hosts: [shop.test] }]")
-	term.expect(t, "init", exitFailed, "", "meshnode: there is an app file "+filepath.Join(term.dir, "meshnode.yaml")+
+	withFile(t, term, "Meshnode.yaml", "apps: [{ name: shop, script: server.js, hosts: [shop.test] }]")
+	term.expect(t, "init", exitFailed, "", "meshnode: there is an app file "+filepath.Join(term.dir, "Meshnode.yaml")+
 		" already; a new ecosystem.config.js would be deployed in its place\n")
 }
 
 func TestInitKeepsTheArgumentsOfTheStartScript(t *testing.T) {
 	for start, want := range map[string]string{
 		"node server.js": "server.js", "node server.js --prod": "npm start", "node dist/main.js --port=3000": "npm start",
-		"next start": "npm start",
+		"next start": "npm start", "node cli.js start": "npm start",
 	} {
 		term := offline(t)
 		withFile(t, term, "package.json", `{"scripts": {"start": "`+start+`"}}`)

@@ -66,7 +66,7 @@ func (w *world) repeatPurge(goBack block) {
 func (w *world) switchServiceOnAndOff() {
 	w.bootServer(3)
 	w.await("scp ~/meshnode-linux root@web-3:/usr/local/bin/meshnode")
-	w.await(`echo "MESHNODE_KEY=$(cat ~/cluster.key)" | ssh root@web-3 'mkdir -p /etc/meshnode; umask 077; cat >/etc/meshnode/meshnode.env'`)
+	w.await(`echo "MESHNODE_KEY=$(cat ~/cluster.key)" | ssh root@web-3 'install -D -m 600 /dev/stdin /etc/meshnode/meshnode.env'`)
 	w.follow(block{code: "ssh root@web-3 'meshnode startup -- -join 10.0.0.1:7946 && systemctl enable --now meshnode'"})
 	w.await("meshnode members | grep 'web-3 .* alive'")
 	w.follow(block{code: "ssh root@web-3 'meshnode unstartup && ! pgrep -x meshnode'", output: "meshnode.service is stopped and removed"})

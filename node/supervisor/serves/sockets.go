@@ -46,6 +46,13 @@ func (s *Sockets) pause() (done bool) {
 	return done
 }
 
+// IsPaused reports whether the connections hear nothing of the worker, not even its end.
+func (s *Sockets) IsPaused() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.paused
+}
+
 // dropIncoming attaches a filter that accepts no packet. It resets a socket that takes no filter.
 func dropIncoming(fd int) {
 	filter := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
