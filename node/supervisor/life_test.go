@@ -186,7 +186,7 @@ func TestStopMessage(t *testing.T) {
 			b.ready(1)
 			b.sup.Stop("app", 0)
 			b.stopped()
-			if out := b.lines(); out != "told" || b.counted(metricKilled) != c.killed {
+			if out, _, _ := strings.Cut(b.lines(), "\nmeshnode: killed: "); out != "told" || b.counted(metricKilled) != c.killed {
 				t.Errorf("output %q, killed %d", out, b.counted(metricKilled))
 			}
 		})

@@ -26,6 +26,7 @@ func (s *Supervisor) retire(sl *slot, p *process, served bool) {
 	s.wg.Go(func() { sl.report(p, drainedEvent{p.ID}) }) // the slot may be waiting for its disk
 	if !s.ended(p) {
 		sl.log.Warn("worker did not end in time, killed", "dur", p.spec.Times.Kill)
+		p.remark("meshnode: killed: it was told to stop, and did not end in time; see stop_signal and kill_timeout")
 		s.meter.count(metricKilled, 1)
 	}
 	select {

@@ -26,7 +26,7 @@ func (c startCommand) apply(t *transition) {
 		t.status.Replacing = 0
 	case t.phase != phaseNew && c.spec.Release == t.wantedRelease(): // the planner's snapshot was older than its last command
 	case c.order == StopFirst: // nothing may run beside that release
-		t.endSuccessor(false)
+		t.killSuccessor()
 		t.changeRelease(c)
 	default:
 		t.cancelSuccessor()
@@ -38,7 +38,10 @@ func (c startCommand) apply(t *transition) {
 type stopCommand struct{ halt bool }
 
 func (c stopCommand) apply(t *transition) {
-	t.endSuccessor(!c.halt)
+	if c.halt {
+		t.killSuccessor()
+	}
+	t.cancelSuccessor()
 	wasStopping := t.phase == phaseStopping
 	t.phase, t.pending, t.restartAt = phaseStopping, nil, time.Time{}
 	switch {

@@ -30,11 +30,7 @@ func (t *transition) changeRelease(c startCommand) {
 		t.pending, t.status.Replacing = c.spec, c.spec.Release
 	case c.spec.Restart.Asleep:
 		t.phase, t.pending, t.status.Replacing, t.status.Asleep = phaseFinishing, c.spec, c.spec.Release, true
-	case t.phase == phaseStarting: // it is outdated, and has no clients
-		t.phase, t.pending, t.status.Replacing = phaseRestarting, c.spec, c.spec.Release
-		t.main.phase, t.main.deadline = workerTerminating, time.Time{}
-		t.do(killAction{t.main.id})
-	case c.order == StopFirst:
+	case t.phase == phaseStarting, c.order == StopFirst: // one that starts has no clients to keep
 		t.restartWith(c.spec, retireAction{})
 	default:
 		t.startSuccessor(c.spec)
@@ -108,22 +104,25 @@ func (t *transition) startSuccessor(spec *Spec) {
 	t.do(spawnAction{spec: spec, successor: true})
 }
 
-// cancelSuccessor ends the successor, if there is one. One that is ready has no clients, but may hold jobs from a queue.
-func (t *transition) cancelSuccessor() { t.endSuccessor(t.successor.phase != workerStarting) }
-
-// endSuccessor stops or kills the successor, if there is one. After a takeover the caller must choose the phase.
-func (t *transition) endSuccessor(gracefully bool) {
-	switch {
-	case t.successor.phase == workerAbsent:
-	case gracefully:
+// cancelSuccessor stops the successor, if there is one. It has no clients, but may hold jobs from a queue. After a takeover the caller must
+// choose the phase.
+func (t *transition) cancelSuccessor() {
+	if t.successor.phase != workerAbsent {
 		t.do(retireAction{id: t.successor.id})
-	default:
-		t.do(killAction{t.successor.id})
 	}
 	t.successor, t.renewal, t.finished = workerState{}, nil, nil
 	if t.phase == phaseReplacing {
 		t.phase = phaseRunning
 	}
+}
+
+// killSuccessor is cancelSuccessor where nothing may run on.
+func (t *transition) killSuccessor() {
+	if t.successor.phase != workerAbsent {
+		t.do(killAction{t.successor.id})
+	}
+	t.successor = workerState{}
+	t.cancelSuccessor()
 }
 
 func (t *transition) showWorker(w workerState) {

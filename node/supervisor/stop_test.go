@@ -137,7 +137,7 @@ func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
 		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "kill w2, stop w1"},
 		"a rollback when ready": {[]slotEvent{readyEvent{"w2"}, startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
 		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRestarting, "kill w2, drain w1"},
-		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "kill w2"},
+		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := runningSim(t)
@@ -145,5 +145,26 @@ func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
 			s.send(c.events...)
 			s.expect(c.phase, "spawn w2 of 2, "+c.actions)
 		})
+	}
+}
+
+func TestOutdatedWorkerThatStartsIsStoppedGracefully(t *testing.T) {
+	s := newSlotSim(t)
+	s.send(startCommand{spec: simSpec(2)}, startCommand{spec: simSpec(3)})
+	s.expect(phaseRestarting, "spawn w1 of 2, drain w1")
+	s.send(crash("w1"))
+	s.expect(phaseStarting, "spawn w2 of 3")
+}
+
+func TestLogSaysThatAWorkerWasKilled(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	s := b.spec(1, "stubborn ready wait")
+	s.Times.Kill = 100 * time.Millisecond
+	b.start(s, StartFirst)
+	b.ready(1)
+	b.sup.Stop("app", 0)
+	if b.stopped(); !strings.Contains(b.lines(), "meshnode: killed: it was told to stop, and did not end in time") {
+		t.Errorf("the log has: %s", b.lines())
 	}
 }

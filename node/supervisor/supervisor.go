@@ -131,8 +131,8 @@ func (e *ends) isStopping() bool {
 // New returns a Supervisor with no workers. It needs Close, or HandOver.
 func New(o Options) *Supervisor {
 	s := &Supervisor{o: o, log: o.Logger.Named("supervisor"), meter: meter{o.Metrics},
-		book: output.Open(output.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
-		ends: ends{hurry: make(chan struct{}), frozen: make(chan struct{}), ending: make(chan struct{}), drained: make(chan struct{})},
+		book:    output.Open(output.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
+		ends:    ends{hurry: make(chan struct{}), frozen: make(chan struct{}), ending: make(chan struct{}), drained: make(chan struct{})},
 		changed: make(chan struct{}, 1), slots: make(map[string]map[int]*slot), starved: newStarvation()}
 	if o.Cgroups {
 		s.groups = cgroup.Open("/proc/self/mounts", "/proc/self/cgroup", os.Getppid())
