@@ -40,10 +40,10 @@ type Options struct {
 	// OnLink is told when a peer's load stream comes alive (after its first OnLoad) or dies: closed, or silent for 150 ms; a peer that
 	// drains or is no longer alive is down too. It must not block; it may be nil.
 	OnLink func(peer string, up bool)
-	// OnReachable is told false, after OnLink, when a peer's load stream has been silent for 500 ms and its kernel has not confirmed what was
-	// sent to it: its host is gone, or the way is cut in one direction or both. What is open to it or from it will not get on. A process that
-	// is stopped is not told of. It is told true, before OnLink, when the stream begins to deliver, also if the peer drains. It must not block;
-	// it may be nil.
+	// OnReachable is told false, after OnLink, when a peer's load stream has been silent for 500 ms and its kernel has not confirmed
+	// what was sent to it: its host is gone, or the way is cut in one direction or both. What is open to it or from it will not get on.
+	// A process that is stopped is not told of. It is told true, before OnLink, when the stream begins to deliver, also if the peer
+	// drains. It must not block; it may be nil.
 	OnReachable func(peer string, reachable bool)
 	RestHooks
 	// OnConflict is told that other claims the name of existing, one of which may be this node. It must not block; it may be nil.
