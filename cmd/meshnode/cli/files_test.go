@@ -239,7 +239,8 @@ func TestValidateAndInit(t *testing.T) {
 	for _, c := range [][3]string{{"init", "ecosystem.config.js", ""}, {"init -yaml", "meshnode.yaml", " meshnode.yaml"}} {
 		line, path := c[0], filepath.Join(term.dir, c[1])
 		term.expect(t, line, exitDone, path+" is written; check it, then: meshnode deploy"+c[2]+"\n", "")
-		if term.run(t, line) != exitFailed || !strings.HasSuffix(term.errs.String(), "there is a file "+path+" already; it stays as it is\n") {
+		refusal := "there is a file " + path + " already; it stays as it is\n"
+		if term.run(t, line) != exitFailed || !strings.HasSuffix(term.errs.String(), refusal) {
 			t.Errorf("%s again: %s", line, term.errs)
 		}
 	}

@@ -80,7 +80,8 @@ func makeAppFile(dir string, asYAML bool) (file, text string) {
 	name = strings.TrimPrefix(name, "-")
 	script, args := m.Start(dir, true)
 	start := strings.Join(append([]string{script}, args...), " ")
-	if len(args) > 0 && strings.HasPrefix(m.Scripts["start"], "node "+script) { // as one line, a script with arguments would be taken for a shell command
+	// As one line, a script with arguments would be taken for a shell command.
+	if len(args) > 0 && strings.HasPrefix(m.Scripts["start"], "node "+script) {
 		start = "npm start"
 	}
 	if !plainWord.MatchString(strings.ReplaceAll(start, " ", "")) {
