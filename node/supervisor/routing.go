@@ -38,7 +38,8 @@ func (p *process) unroute() bool {
 	p.place.mu.Lock()
 	defer p.place.mu.Unlock()
 	was := p.place.inside || p.place.outside
-	if p.place.inside {
+	// The router also guards the files of shared sockets, which a worker may delete at its stop signal without ever having served.
+	if p.place.inside || !was && !p.place.left && p.record().Retiring {
 		p.place.router.Unroute(p.Worker)
 	}
 	p.place.inside, p.place.outside, p.place.left = false, false, true

@@ -21,15 +21,15 @@ type startCommand struct {
 func (c startCommand) apply(t *transition) {
 	switch {
 	case t.phase == phaseStopping:
-	case t.phase == phaseReplacing && t.renewal == nil && c.spec.Release == t.spec.Release: // a rollback
+	case t.phase != phaseNew && c.spec.Release == t.wantedRelease(): // the planner's snapshot was older than its last command
+	case t.phase == phaseTakingOver:
+		t.phase, t.main, t.successor, t.renewal, t.finished = phaseStarting, t.successor, workerState{}, nil, nil
+		t.changeRelease(c)
+	case t.phase == phaseReplacing: // a rollback, or a newer release
 		t.cancelSuccessor()
 		t.status.Replacing = 0
-	case t.phase != phaseNew && c.spec.Release == t.wantedRelease(): // the planner's snapshot was older than its last command
-	case c.order == StopFirst: // nothing may run beside that release
-		t.killSuccessor()
-		t.changeRelease(c)
+	case t.cancelled != "": // it may hold files and ports; the planner repeats the command after its exit
 	default:
-		t.cancelSuccessor()
 		t.changeRelease(c)
 	}
 }
@@ -38,10 +38,9 @@ func (c startCommand) apply(t *transition) {
 type stopCommand struct{ halt bool }
 
 func (c stopCommand) apply(t *transition) {
-	if c.halt {
-		t.killSuccessor()
+	if t.cancelSuccessor(); c.halt && t.cancelled != "" {
+		t.do(killAction{t.cancelled})
 	}
-	t.cancelSuccessor()
 	wasStopping := t.phase == phaseStopping
 	t.phase, t.pending, t.restartAt = phaseStopping, nil, time.Time{}
 	switch {

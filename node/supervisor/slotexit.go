@@ -23,6 +23,9 @@ type exitEvent struct {
 
 func (e exitEvent) apply(t *transition) {
 	t.status.LastExit = e.how
+	if t.cancelled == e.id {
+		t.cancelled = ""
+	}
 	if t.successor.is(e.id) {
 		t.handleSuccessorExit(e)
 		return

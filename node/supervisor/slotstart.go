@@ -30,7 +30,9 @@ func (t *transition) changeRelease(c startCommand) {
 		t.pending, t.status.Replacing = c.spec, c.spec.Release
 	case c.spec.Restart.Asleep:
 		t.phase, t.pending, t.status.Replacing, t.status.Asleep = phaseFinishing, c.spec, c.spec.Release, true
-	case t.phase == phaseStarting, c.order == StopFirst: // one that starts has no clients to keep
+	case t.phase == phaseStarting && t.main.spec.mustServe(): // it has no clients, and clients wait for the next one
+		t.restartWith(c.spec, retireAction{drain: drainNever})
+	case t.phase == phaseStarting, c.order == StopFirst:
 		t.restartWith(c.spec, retireAction{})
 	default:
 		t.startSuccessor(c.spec)
@@ -108,21 +110,13 @@ func (t *transition) startSuccessor(spec *Spec) {
 // choose the phase.
 func (t *transition) cancelSuccessor() {
 	if t.successor.phase != workerAbsent {
+		t.cancelled = t.successor.id
 		t.do(retireAction{id: t.successor.id})
 	}
 	t.successor, t.renewal, t.finished = workerState{}, nil, nil
 	if t.phase == phaseReplacing {
 		t.phase = phaseRunning
 	}
-}
-
-// killSuccessor is cancelSuccessor where nothing may run on.
-func (t *transition) killSuccessor() {
-	if t.successor.phase != workerAbsent {
-		t.do(killAction{t.successor.id})
-	}
-	t.successor = workerState{}
-	t.cancelSuccessor()
 }
 
 func (t *transition) showWorker(w workerState) {

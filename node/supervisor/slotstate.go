@@ -54,6 +54,7 @@ type slotState struct {
 	spec      *Spec       // of the main worker, or of the next one to start; nil in phaseNew
 	main      workerState // absent while taking over, in backoff and when inactive
 	successor workerState // while replacing or taking over
+	cancelled string      // the ID of a former successor that has not exited yet
 	pending   *Spec       // while restarting or finishing
 	renewal   *renewal    // why the successor was started, if no new release is the reason
 	finished  *exitEvent  // while taking over: the main worker's exit, if it is not to be restarted

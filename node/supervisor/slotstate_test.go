@@ -143,7 +143,7 @@ func TestHaltKillsAWorkerThatDrains(t *testing.T) {
 	s.send(startCommand{spec: simSpec(2)}, stopCommand{}, stopCommand{}, startCommand{spec: simSpec(3)})
 	s.expect(phaseStopping, "spawn w2 of 2, drain w2, drain w1")
 	s.send(stopCommand{halt: true})
-	s.expect(phaseStopping, "kill w1")
+	s.expect(phaseStopping, "kill w2, kill w1")
 }
 
 func TestAdoptionKeepsTheWorkerThatServes(t *testing.T) {

@@ -134,9 +134,10 @@ func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
 		actions string
 	}{
 		"a stop":                {[]slotEvent{stopCommand{}}, phaseStopping, "drain w2, drain w1"},
-		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "kill w2, stop w1"},
+		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "drain w2, kill w2, stop w1"},
 		"a rollback when ready": {[]slotEvent{readyEvent{"w2"}, startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
-		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRestarting, "kill w2, drain w1"},
+		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRunning, "drain w2"},
+		"a takeover":            {[]slotEvent{crash("w1"), startCommand{spec: simSpec(1)}}, phaseRestarting, "drain w2"},
 		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -166,5 +167,35 @@ func TestLogSaysThatAWorkerWasKilled(t *testing.T) {
 	b.sup.Stop("app", 0)
 	if b.stopped(); !strings.Contains(b.lines(), "meshnode: killed: it was told to stop, and did not end in time") {
 		t.Errorf("the log has: %s", b.lines())
+	}
+}
+
+func TestNoReleaseStartsBesideACancelledSuccessor(t *testing.T) {
+	s, third := runningSim(t), startCommand{spec: simSpec(3)}
+	s.send(startCommand{spec: simSpec(2)}, third, third)
+	s.expect(phaseRunning, "spawn w2 of 2, drain w2")
+	s.send(crash("w2"), third)
+	s.expect(phaseReplacing, "spawn w3 of 3")
+}
+
+func TestClientsDoNotWaitForAnOutdatedWorkerThatHangs(t *testing.T) {
+	s := newSlotSim(t)
+	s.send(startCommand{spec: simSpec(2, func(s *Spec) { s.Serves = true })}, startCommand{spec: simSpec(3)})
+	s.expect(phaseRestarting, "spawn w1 of 2, stop w1")
+}
+
+// Apps delete the file of their Unix socket when they stop, and the router guards it from Unroute on.
+func TestRouterHearsOfASuccessorBeforeItIsStopped(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	first := b.spec(1, "ready wait")
+	b.start(first, StartFirst)
+	b.ready(1)
+	b.start(b.spec(2, "wait"), StartFirst)
+	b.until("replacement", func(s Status) bool { return s.Replacing == 2 })
+	b.start(first, StartFirst)
+	b.eventually("end of the successor", func() bool { return b.r.has("ended app/0#2") })
+	if !b.r.before("unroute app/0#2", "ended app/0#2") {
+		t.Errorf("router: %v", b.r.said())
 	}
 }

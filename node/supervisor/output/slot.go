@@ -16,6 +16,7 @@ type Slot struct {
 	mu     sync.Mutex
 	policy Policy
 	notes  *sink // its files are held from the first note on
+	closed bool
 }
 
 // Slot returns a slot of an app. The policy holds for the whole app. Close the slot when all its runs are over.
@@ -93,6 +94,10 @@ func (s *Slot) sink(stream string) *sink {
 // Note stores a line of meshnode's own among the errors.
 func (s *Slot) Note(text string) {
 	s.mu.Lock()
+	if s.closed { // nobody would release the files again
+		s.mu.Unlock()
+		return
+	}
 	if s.notes == nil {
 		s.notes = s.sink(StreamErr)
 	}
@@ -115,6 +120,7 @@ func (s *Slot) letGo() {
 func (s *Slot) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.closed = true
 	s.letGo()
 }
 
