@@ -19,16 +19,23 @@ type startCommand struct {
 }
 
 func (c startCommand) apply(t *transition) {
-	switch {
-	case t.phase == phaseStopping:
-	case t.phase != phaseNew && c.spec.Release == t.wantedRelease(): // the planner's snapshot was older than its last command
-	case t.phase == phaseTakingOver:
-		t.phase, t.main, t.successor, t.renewal, t.finished = phaseStarting, t.successor, workerState{}, nil, nil
-		t.changeRelease(c)
-	case t.phase == phaseReplacing: // a rollback, or a newer release
+	t.postponed = nil
+	if t.phase == phaseStopping || t.phase != phaseNew && c.spec.Release == t.wantedRelease() {
+		return // the planner's snapshot was older than its last command
+	}
+	if t.phase == phaseReplacing {
 		t.cancelSuccessor()
-		t.status.Replacing = 0
-	case t.cancelled != "": // it may hold files and ports; the planner repeats the command after its exit
+		if t.status.Replacing = 0; c.spec.Release == t.spec.Release { // a rollback
+			return
+		}
+	}
+	switch {
+	case t.cancelled != "": // it may hold files and ports, and the next release must not wait for its kill_timeout
+		t.postponed = &c
+		t.do(killAction{t.cancelled})
+	case t.phase == phaseTakingOver:
+		t.main, t.successor, t.renewal, t.finished = t.successor, workerState{}, nil, nil
+		t.replaceStartingMain(c.spec)
 	default:
 		t.changeRelease(c)
 	}

@@ -24,7 +24,10 @@ type exitEvent struct {
 func (e exitEvent) apply(t *transition) {
 	t.status.LastExit = e.how
 	if t.cancelled == e.id {
-		t.cancelled = ""
+		if t.cancelled = ""; t.postponed != nil {
+			t.postponed.apply(t)
+		}
+		return
 	}
 	if t.successor.is(e.id) {
 		t.handleSuccessorExit(e)

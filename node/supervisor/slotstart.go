@@ -30,13 +30,22 @@ func (t *transition) changeRelease(c startCommand) {
 		t.pending, t.status.Replacing = c.spec, c.spec.Release
 	case c.spec.Restart.Asleep:
 		t.phase, t.pending, t.status.Replacing, t.status.Asleep = phaseFinishing, c.spec, c.spec.Release, true
-	case t.phase == phaseStarting && t.main.spec.mustServe(): // it has no clients, and clients wait for the next one
-		t.restartWith(c.spec, retireAction{drain: drainNever})
-	case t.phase == phaseStarting, c.order == StopFirst:
+	case t.phase == phaseStarting:
+		t.replaceStartingMain(c.spec)
+	case c.order == StopFirst:
 		t.restartWith(c.spec, retireAction{})
 	default:
 		t.startSuccessor(c.spec)
 	}
+}
+
+// replaceStartingMain stops a worker that is outdated before it is ready. It gets only a moment if clients wait for the next one.
+func (t *transition) replaceStartingMain(spec *Spec) {
+	var how retireAction
+	if t.main.spec.mustServe() {
+		how.drain = drainNever
+	}
+	t.restartWith(spec, how)
 }
 
 // startMain starts a worker in a slot that has none.

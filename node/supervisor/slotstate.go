@@ -51,13 +51,14 @@ func (w workerState) is(id string) bool { return w.phase != workerAbsent && w.id
 // slotState is a value: next returns a changed copy. Workers that were replaced and still drain are not part of it.
 type slotState struct {
 	phase     phase
-	spec      *Spec       // of the main worker, or of the next one to start; nil in phaseNew
-	main      workerState // absent while taking over, in backoff and when inactive
-	successor workerState // while replacing or taking over
-	cancelled string      // the ID of a former successor that has not exited yet
-	pending   *Spec       // while restarting or finishing
-	renewal   *renewal    // why the successor was started, if no new release is the reason
-	finished  *exitEvent  // while taking over: the main worker's exit, if it is not to be restarted
+	spec      *Spec         // of the main worker, or of the next one to start; nil in phaseNew
+	main      workerState   // absent while taking over, in backoff and when inactive
+	successor workerState   // while replacing or taking over
+	cancelled string        // the ID of a former successor that has not exited yet
+	postponed *startCommand // until it has
+	pending   *Spec         // while restarting or finishing
+	renewal   *renewal      // why the successor was started, if no new release is the reason
+	finished  *exitEvent    // while taking over: the main worker's exit, if it is not to be restarted
 	backoff   backoff
 	restartAt time.Time // in backoff
 	proven    uint64    // the last release of which a worker has outlived the watch time here

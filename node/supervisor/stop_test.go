@@ -136,7 +136,8 @@ func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
 		"a stop":                {[]slotEvent{stopCommand{}}, phaseStopping, "drain w2, drain w1"},
 		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "drain w2, kill w2, stop w1"},
 		"a rollback when ready": {[]slotEvent{readyEvent{"w2"}, startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
-		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRunning, "drain w2"},
+		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRunning, "drain w2, kill w2"},
+		"a takeover by a job":   {[]slotEvent{crash("w1"), startCommand{spec: simSpec(1, asleep)}}, phaseRestarting, "drain w2"},
 		"a takeover":            {[]slotEvent{crash("w1"), startCommand{spec: simSpec(1)}}, phaseRestarting, "drain w2"},
 		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
 	} {
@@ -171,11 +172,15 @@ func TestLogSaysThatAWorkerWasKilled(t *testing.T) {
 }
 
 func TestNoReleaseStartsBesideACancelledSuccessor(t *testing.T) {
-	s, third := runningSim(t), startCommand{spec: simSpec(3)}
-	s.send(startCommand{spec: simSpec(2)}, third, third)
+	s := runningSim(t)
+	s.send(startCommand{spec: simSpec(2)}, startCommand{spec: simSpec(1)})
 	s.expect(phaseRunning, "spawn w2 of 2, drain w2")
-	s.send(crash("w2"), third)
+	s.send(startCommand{spec: simSpec(3)})
+	s.expect(phaseRunning, "kill w2")
+	s.send(crash("w2"))
 	s.expect(phaseReplacing, "spawn w3 of 3")
+	s.send(startCommand{spec: simSpec(4)}, startCommand{spec: simSpec(1)}, crash("w3")) // a release that is taken back meanwhile
+	s.expect(phaseRunning, "drain w3, kill w3")
 }
 
 func TestClientsDoNotWaitForAnOutdatedWorkerThatHangs(t *testing.T) {

@@ -165,8 +165,7 @@ func (s *Supervisor) poke() {
 
 // Start has a worker run in the app's slot: started if the slot is empty, replaced in the given order if it is not. It returns at
 // once; Status tells how it goes. It does nothing where the slot runs or awaits that release already, while the slot is being
-// stopped (Changed is poked when it is empty), and after Close. If another release is starting as a successor, it only stops that one:
-// Changed is poked at its exit, and the caller must ask again.
+// stopped (Changed is poked when it is empty), and after Close.
 func (s *Supervisor) Start(index int, spec Spec, order Order) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

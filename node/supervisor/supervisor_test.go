@@ -195,10 +195,7 @@ func TestNewReleaseWhileAWorkerStarts(t *testing.T) {
 	}
 	b.start(b.spec(3, "wait"), StartFirst)
 	b.until("replacement", func(s Status) bool { return s.Replacing == 3 })
-	b.eventually("release 4", func() bool { // as the planner does
-		b.start(b.spec(4, "ready wait"), StartFirst)
-		return b.sup.Status()[0].Release == 4
-	})
+	b.start(b.spec(4, "ready wait"), StartFirst)
 	if st := b.ready(4); st.Refused != 0 {
 		t.Errorf("an abandoned successor is not a refused release: %+v", st)
 	}
