@@ -186,7 +186,8 @@ func TestStopMessage(t *testing.T) {
 			b.ready(1)
 			b.sup.Stop("app", 0)
 			b.stopped()
-			if out, _, _ := strings.Cut(b.lines(), "\nmeshnode: killed: "); out != "told" || b.counted(metricKilled) != c.killed {
+			const note = "\nmeshnode: killed: it was told to stop, and did not end in time; see stop_signal and kill_timeout"
+			if out := b.lines(); out != "told"+strings.Repeat(note, c.killed) || b.counted(metricKilled) != c.killed {
 				t.Errorf("output %q, killed %d", out, b.counted(metricKilled))
 			}
 		})

@@ -191,7 +191,7 @@ func (m *minder) blocked(p *process, before time.Duration) time.Duration {
 
 // lacked is how long a worker has waited for a processor in its life: that of its processes which waited longest.
 func lacked(run string) (most time.Duration) {
-	for _, pid := range procfs.Marked([]byte(procfs.RunVariable+"="+run+"\x00"), nil) {
+	for _, pid := range procfs.ListRun(run) {
 		most = max(most, procfs.Delay(pid))
 	}
 	return most

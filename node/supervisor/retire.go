@@ -122,8 +122,8 @@ func (s *Supervisor) drain(p *process) {
 func (p *process) cutOffClients() {
 	p.unroute()
 	p.life.cutOnce.Do(func() { close(p.life.cutOff) })
-	if m, onReset := p.Monitor(), p.sup.o.Service.OnReset; m != nil && m.Reset() && onReset != nil {
-		onReset(p.Worker)
+	if m := p.Monitor(); m != nil && m.Reset() {
+		p.sup.o.reportReset(p.Worker)
 	}
 }
 

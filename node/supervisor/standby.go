@@ -75,6 +75,12 @@ func (o *Options) setLastResort(w Worker, reason *atomic.Bool, on bool) (changed
 	return changed
 }
 
+func (o *Options) reportReset(w Worker) {
+	if o.Service.OnReset != nil {
+		o.Service.OnReset(w)
+	}
+}
+
 // Monitor returns the worker's serves monitor, or nil.
 func (w Worker) Monitor() *serves.Monitor {
 	if w.Checks == nil {
@@ -172,11 +178,8 @@ func (w standbyWatch) keep(state serves.State) {
 
 func (w standbyWatch) options() serves.Options {
 	p, health := w.p, w.p.spec.Health
-	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, OnReset: func() {
-		if p.sup.o.Service.OnReset != nil {
-			p.sup.o.Service.OnReset(p.Worker)
-		}
-	}}
+	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall,
+		OnReset: func() { p.sup.o.reportReset(p.Worker) }}
 	o.OtherServes = func() bool { return p.sup.o.others(p.Worker).Healthy }
 	switch isolated := p.sup.o.Service.Isolated; {
 	case isolated == nil:

@@ -170,7 +170,7 @@ const maxOwn = 16
 
 // ownAddrs are the client addresses on which the processes of a run listen by themselves.
 func (p *process) ownAddrs() []string {
-	return p.sup.addrsOf(procfs.Marked([]byte(procfs.RunVariable+"="+p.run+"\x00"), nil))
+	return p.sup.addrsOf(procfs.ListRun(p.run))
 }
 
 func (s *Supervisor) addrsOf(pids []int) []string {

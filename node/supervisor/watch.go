@@ -192,7 +192,7 @@ func (p *process) reap() (remains func() bool) {
 	case !patient || p.spec.Account.LeaveTree:
 		return nil
 	case p.life.reapedBefore:
-		return func() bool { return len(procfs.Marked([]byte(procfs.RunVariable+"="+p.run+"\x00"), nil)) > 0 }
+		return func() bool { return len(procfs.ListRun(p.run)) > 0 }
 	}
 	return func() bool { return p.sup.o.Keeper.GroupLives(p.PID) }
 }

@@ -236,13 +236,14 @@ func TestValidateAndInit(t *testing.T) {
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help validate\n")
 	}
-	for _, c := range [][3]string{{"init", "ecosystem.config.js", ""}, {"init -yaml", "meshnode.yaml", " meshnode.yaml"}} {
-		line, path := c[0], filepath.Join(term.dir, c[1])
-		term.expect(t, line, exitDone, path+" is written; check it, then: meshnode deploy"+c[2]+"\n", "")
-		refusal := "there is a file " + path + " already; it stays as it is\n"
-		if term.run(t, line) != exitFailed || !strings.HasSuffix(term.errs.String(), refusal) {
-			t.Errorf("%s again: %s", line, term.errs)
-		}
+	for _, c := range []struct{ line, file, next, warning string }{
+		{"init", "ecosystem.config.js", "meshnode deploy", ""},
+		{"init -yaml", "meshnode.yaml", "meshnode deploy meshnode.yaml",
+			"warning: ecosystem.config.js is read, and not meshnode.yaml; to read another one, name it\n"},
+	} {
+		path := filepath.Join(term.dir, c.file)
+		term.expect(t, c.line, exitDone, path+" is written; check it, then: "+c.next+"\n", "")
+		term.expect(t, c.line, exitFailed, "", c.warning+"meshnode: there is a file "+path+" already; it stays as it is\n")
 	}
 	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is good: 1 app: "+filepath.Base(term.dir)+"\n", "")
 }

@@ -29,7 +29,12 @@ func KillOrphans(nodeID string, spare []string) int {
 }
 
 // KillRun ends what is left of one worker.
-func KillRun(run string) int { return killMarked(append([]byte(RunVariable+"="+run), 0), nil) }
+func KillRun(run string) int { return killMarked(markOfRun(run), nil) }
+
+// ListRun returns the living processes of one worker.
+func ListRun(run string) []int { return Marked(markOfRun(run), nil) }
+
+func markOfRun(run string) []byte { return []byte(RunVariable + "=" + run + "\x00") }
 
 // killMarked sends SIGKILL to every process, save this one and those of the runs in spare, whose environment has an entry that begins with
 // mark, until none is left. It returns how many there were.
