@@ -1,5 +1,5 @@
 'use strict';
-// What the preload's counting adds to the CPU time of a request: node e2e/bench/counting.cjs empty|express [rounds]
+// What the preload's counting adds to the CPU time of a request: node e2e/bench/counting.cjs empty|express|channels [rounds]
 // One server takes turns with and without it, so that both have the same compiler state and the same machine.
 const { fork } = require('child_process');
 const { channel } = require('diagnostics_channel');
@@ -9,6 +9,8 @@ const counter = require('../../node/supervisor/nodeipc/preload/count.cjs');
 
 const connections = 16;
 const each = 25; // requests on a connection in one turn
+const channels = [channel('http.server.request.start'), channel('http.server.response.finish')];
+const onlyChannels = process.argv[2] === 'channels'; // the empty handler with listeners that do nothing: Node's own share
 const handlers = {
   empty: () => (request, response) => response.end('hello'),
   express: () => require('../apps/node_modules/express')().get('/shop', (request, response) => response.json({ shop: 'open' })),
@@ -17,9 +19,10 @@ const handlers = {
 // Subscribing changes a channel's prototype, which makes V8 compile the server anew. A worker does that once, so the turns must not.
 let counting = false;
 function subscribeOnce() {
-  counter.begin();
-  for (const name of ['http.server.request.start', 'http.server.response.finish']) {
-    Object.defineProperty(channel(name), 'hasSubscribers', { get: () => counting });
+  if (!onlyChannels) counter.begin();
+  for (const c of channels) {
+    if (onlyChannels) c.subscribe(() => {});
+    Object.defineProperty(c, 'hasSubscribers', { get: () => counting });
   }
 }
 
@@ -42,7 +45,7 @@ async function measure(handler, rounds) {
     const before = process.cpuUsage();
     await new Promise((resolve) => client.once('message', resolve).send('go'));
     const { user, system } = process.cpuUsage(before);
-    if (Boolean(counter.take()) !== counting) throw new Error('the wrong turn has counted');
+    if (Boolean(counter.take()) !== (counting && !onlyChannels)) throw new Error('the wrong turn has counted');
     return (user + system) / (connections * each);
   }
   const pairs = [];
@@ -60,4 +63,4 @@ async function measure(handler, rounds) {
 if (process.argv[2] === 'client') {
   const sockets = Array.from({ length: connections }, () => net.connect(Number(process.argv[3]), '127.0.0.1'));
   process.on('message', () => Promise.all(sockets.map(send)).then(() => process.send('done')));
-} else measure(handlers[process.argv[2] || 'empty'](), Number(process.argv[3] || 800));
+} else measure(handlers[onlyChannels ? 'empty' : process.argv[2] || 'empty'](), Number(process.argv[3] || 800));

@@ -27,3 +27,36 @@ func TestCountingDoesNotWakeAnIdleWorker(t *testing.T) {
 		t.Errorf("got %s, %v; want %s", out, err, want)
 	}
 }
+
+// Each case sends raw requests on one connection, and prints the counts of 1xx to 5xx when the server's side of it has closed.
+func TestCountingOfConnectionsThatClose(t *testing.T) {
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skip("needs Node.js")
+	}
+	for paths, want := range map[string]string{
+		"/ /leave": "0,1,0,1,0", "/ /drop": "0,1,0,0,1", "/stream": "0,1,0,0,0", "/ /upgrade": "0,1,0,0,0",
+	} {
+		out, err := exec.CommandContext(t.Context(), "node", "-e", `
+			const http = require('http'), counter = require('./preload/count.cjs');
+			counter.begin();
+			let client;
+			const report = (socket) => socket.on('close', () => process.stdout.write(String(counter.take().classes), () => process.exit()));
+			const server = http.createServer(({ url, socket }, response) => {
+				if (url === '/') return response.end();
+				report(socket);
+				if (url === '/stream') response.flushHeaders();
+				if (url === '/drop') setImmediate(() => socket.destroy());
+				else client.end();
+			}).on('upgrade', (request, socket) => setImmediate(() => { // as libraries for WebSockets do
+				new http.ServerResponse(request).assignSocket(socket);
+				report(socket).destroy();
+			})).listen(0, '127.0.0.1', () => {
+				client = require('net').connect(server.address().port, '127.0.0.1').on('error', () => {}).resume();
+				client.write(process.argv[1].split(' ').map((path) => 'GET ' + path + ' HTTP/1.1\r\nHost: a\r\n' +
+					(path === '/upgrade' ? 'Connection: upgrade\r\nUpgrade: x\r\n' : '') + '\r\n').join(''));
+			});`, paths).CombinedOutput()
+		if err != nil || string(out) != want {
+			t.Errorf("%s: got %s, %v; want %s", paths, out, err, want)
+		}
+	}
+}

@@ -1,22 +1,33 @@
 'use strict';
 // Counts the requests of this process's HTTP servers, by Node's own channels. It has no timer: the counts go with the next report.
-const { performance } = require('perf_hooks');
+const { hrtime } = process; // an app's tests may put another clock in its place
 
-const now = performance.now.bind(performance); // an app's tests may put another clock in its place
 const state = Symbol('meshnode');
 const checks = new WeakSet(); // handles of meshnode's health checks
 const channels = []; // Node forgets a channel that nobody holds
 const buckets = 38; // as in balancer/stats
 const overdueTime = 4096; // ms, likewise
-const open = new Set(); // the state of each connection
+const open = new Set(); // sockets
 const clientGone = 499;
 const dropped = 502; // the app has closed the connection without a response
-let classes = new Array(5).fill(0);
-let durations = new Array(buckets).fill(0);
-let milliseconds = 0;
+const classes = new Uint32Array(5);
+const durations = new Uint32Array(buckets);
+const total = { milliseconds: 0 }; // V8 changes a field in place, but allocates each new value of a variable
 let overdue = 0;
 let counted = false;
 let looked = 0; // when overdue requests were last looked for
+
+// now is in milliseconds. performance.now() costs more, because it checks its receiver.
+function now() {
+  const parts = hrtime();
+  return parts[0] * 1e3 + parts[1] / 1e6;
+}
+
+// findResponse returns the response that a socket's client waits for. To store it for each request would cost the garbage collector
+// more than all the counting.
+function findResponse(socket) {
+  return socket[state].pending > 0 ? socket._httpMessage : null;
+}
 
 function count(status) {
   classes[status < 200 ? 0 : Math.min((status / 100) | 0, 5) - 1]++;
@@ -29,30 +40,29 @@ function time(s) {
   const units = Math.min(spent * 8, 0x7fffffff) | 0;
   const shift = 30 - Math.clz32(units);
   durations[units < 2 ? 0 : Math.min(2 * shift + ((units >> shift) & 1) + 1, buckets - 1)]++;
-  milliseconds += spent;
+  total.milliseconds += spent;
 }
 
 function onClose(hadError) {
-  const s = this[state];
-  const { response } = s;
-  open.delete(s);
-  if (response === null) return;
+  const response = findResponse(this);
+  open.delete(this);
+  if (!response) return;
   if (response.headersSent) count(response.statusCode); // a stream, which has no duration to judge
   else {
     count(hadError || this.readableEnded ? clientGone : dropped);
-    time(s);
+    time(this[state]);
   }
 }
 
-function onStart({ response, socket }) {
+function onStart({ socket }) {
   let s = socket[state];
   if (s === undefined) {
-    s = socket[state] = { response: null, since: 0.5, overdue: -0.5, check: checks.has(socket._handle) };
+    s = socket[state] = { pending: 0, since: 0.5, overdue: -0.5, check: checks.has(socket._handle) };
     socket.on('close', onClose);
-    open.add(s);
+    open.add(socket);
   }
   if (s.check) return;
-  s.response = response;
+  s.pending++;
   s.since = now();
 }
 
@@ -61,7 +71,7 @@ function onFinish({ response, socket }) {
   if (s === undefined || s.check) return;
   count(response.statusCode | 0);
   time(s);
-  if (s.response === response) s.response = null;
+  if (s.pending > 0) s.pending--;
 }
 
 function begin() {
@@ -84,8 +94,10 @@ function end() {
 
 function findOverdue() {
   looked = now();
-  for (const s of open) {
-    if (s.response === null || s.response.headersSent || looked - s.since <= overdueTime || s.overdue === s.since) continue;
+  for (const socket of open) {
+    const s = socket[state];
+    const response = findResponse(socket);
+    if (!response || response.headersSent || looked - s.since <= overdueTime || s.overdue === s.since) continue;
     s.overdue = s.since;
     overdue++;
     counted = true;
@@ -96,10 +108,10 @@ function findOverdue() {
 function take() {
   if (open.size > 0 && now() - looked > 1000) findOverdue();
   if (!counted) return undefined;
-  const requests = { classes, durations, overdue, time: { worker: milliseconds / 1000 } };
-  classes = new Array(5).fill(0);
-  durations = new Array(buckets).fill(0);
-  milliseconds = 0;
+  const requests = { classes: [...classes], durations: [...durations], overdue, time: { worker: total.milliseconds / 1000 } };
+  classes.fill(0);
+  durations.fill(0);
+  total.milliseconds = 0;
   overdue = 0;
   counted = false;
   return requests;
