@@ -47,7 +47,7 @@ func TestEventsOfANight(t *testing.T) {
 	}
 	suite.AwaitOutput(t, last, "h1 ("+first.IP+":7946) has failed", "status") // though no running node has seen it
 	out := last.Must("events", "-since", "1h").Out
-	for _, text := range append(want, "h1 has failed") {
+	for _, text := range append(want, "h2 has lost contact with h1", "h1 ("+first.IP+":7946) has failed") {
 		if !strings.Contains(out, text) {
 			t.Errorf("no %q in:\n%s", text, out)
 		}
@@ -95,7 +95,7 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 		"queue moves from h3 to h", "has failed: exited with code 1\n"} {
 		suite.AwaitOutput(t, first, text, "events")
 	}
-	if out := first.Must("events").Out; strings.Contains(out, "h3 has failed") || strings.Contains(out, "db/0 on h1 serves") {
+	if out := first.Must("events").Out; strings.Contains(out, "lost contact") || strings.Contains(out, "db/0 on h1 serves") {
 		t.Errorf("an orderly stop or start is told as trouble:\n%s", out)
 	}
 
@@ -103,5 +103,5 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 	stopped.Restart()
 	suite.AwaitOutput(t, first, "h1 reaches h3 again", "events")
 	stopped.Kill()
-	suite.AwaitOutput(t, first, "h3 has failed", "events")
+	suite.AwaitOutput(t, first, "h1 has lost contact with h3", "events")
 }

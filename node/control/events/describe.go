@@ -164,16 +164,11 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 }
 
 // describeMembers returns what has become of the other servers. Of the servers that see it, only the first by name says so.
+// It cannot tell whether the other one has failed or it is cut off itself: the finding of the majority says that later.
 func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
-	up, all := 0, 0
 	for _, m := range now {
-		if m.Status.Up() {
-			if up++; m.Name < self && before[m.Name].Status.Up() {
-				return nil
-			}
-		}
-		if m.Status != mesh.Left {
-			all++
+		if m.Status.Up() && m.Name < self && before[m.Name].Status.Up() {
+			return nil
 		}
 	}
 	for name, m := range now {
@@ -185,9 +180,7 @@ func describeMembers(before, now map[string]mesh.Member, self string, wasStoppin
 			e.Text = name + " has left the cluster"
 		case m.Status == mesh.Failed && wasStopping(m):
 			e.Text, e.Severity = name+" has stopped", api.SeverityWarning
-		case m.Status == mesh.Failed && 2*up >= all:
-			e.Text, e.Severity = name+" has failed", api.SeverityCritical
-		case m.Status == mesh.Failed: // this server may be the one that is cut off
+		case m.Status == mesh.Failed:
 			e.Text, e.Severity = self+" has lost contact with "+name, api.SeverityCritical
 		case old.Status == mesh.Failed && m.Status.Up():
 			e.Text = fmt.Sprintf("%s reaches %s again, after %s", self, name, time.Since(old.Since).Round(time.Second))

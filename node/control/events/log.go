@@ -149,12 +149,11 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 	return out
 }
 
-// repeatsServerEvent reports whether e is the finding about a failed server that an event of the last minute has told of.
+// repeatsServerEvent reports whether e is the finding about a server whose stop an event of the last minute has told of.
 func repeatsServerEvent(e api.Event, earlier []api.Event) bool {
 	finding := api.ParseKey(e.Finding)
 	return e.Kind == api.EventFinding && finding.Code == api.FindingServer && slices.ContainsFunc(earlier, func(other api.Event) bool {
-		what, _ := strings.CutPrefix(other.Text, finding.Subject)
-		return other.Kind == "server" && e.Time.Sub(other.Time) < time.Minute && (what == " has failed" || what == " has stopped")
+		return other.Kind == "server" && e.Time.Sub(other.Time) < time.Minute && other.Text == finding.Subject+" has stopped"
 	})
 }
 

@@ -61,7 +61,8 @@ func TestOneServerTellsOfAnother(t *testing.T) {
 		before, now map[string]mesh.Member
 		self, want  string
 	}{
-		{members(up, up, up), members(down, up, up), "b", "a has failed"}, {members(up, up, up), members(down, up, up), "c", ""},
+		{members(up, up, up), members(down, up, up), "b", "b has lost contact with a"},
+		{members(up, up, up), members(down, up, up), "c", ""},
 		{members(down, up, up), members(down, down, up), "c", "c has lost contact with b"},
 		{members(down, up, up), members(up, up, up), "b", "b reaches a again, after 0s"}, {members(up), members(up, up), "a", ""},
 	} {
@@ -75,11 +76,11 @@ func TestOneServerTellsOfAnother(t *testing.T) {
 	}
 }
 
-func TestOverviewTellsOfAFailedServerOnce(t *testing.T) {
+func TestOverviewTellsOfAStoppedServerOnce(t *testing.T) {
 	l, key := OpenLog(filepath.Join(t.TempDir(), FileName)), api.Warning{Code: api.FindingServer, Subject: "a"}.Key()
-	l.Add(api.Event{ID: "1", Kind: "server", Text: "a has failed"})
+	l.Add(api.Event{ID: "1", Kind: "server", Text: "a has stopped"})
 	l.Add(api.Event{ID: "2", Kind: api.EventFinding, Finding: key, Text: "a (10.0.0.1:7946) has failed"})
-	if got := textOf(l.List(api.EventQuery{Lines: 10, Overview: true})); got != "a has failed" {
+	if got := textOf(l.List(api.EventQuery{Lines: 10, Overview: true})); got != "a has stopped" {
 		t.Error(got)
 	}
 	if all := l.List(api.EventQuery{Lines: 10}); len(all) != 2 {
