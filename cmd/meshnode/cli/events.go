@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
 )
@@ -106,8 +107,8 @@ func (t *target) printEvents(c *console, all []api.Event) (err error) {
 		if t.json {
 			err = c.encode(e, "")
 		} else {
-			err = c.printText(fmt.Sprintf("%s UTC  %-11s  %s\n", e.Time.UTC().Format(time.DateTime), screen.Line(e.Kind),
-				screen.Line(e.Text)))
+			prefix := fmt.Sprintf("%s UTC  %-11s  ", e.Time.UTC().Format(time.DateTime), screen.Line(e.Kind))
+			err = c.printText(layout.WrapAfter(prefix, screen.Line(e.Text), c.width))
 		}
 		if err != nil {
 			return err

@@ -158,19 +158,14 @@ func warningsText(all []api.Warning, width int) string {
 // remedied lists what is wrong, each with its remedy below, broken into lines for a terminal that is width columns wide.
 func remedied(all []api.Warning, width int) string {
 	var b strings.Builder
-	hang := func(first, rest, text string) {
-		for _, line := range layout.Wrap(text, width-len(first)) {
-			b.WriteString(first + line + "\n")
-			first = rest
-		}
-	}
+	hang := func(prefix, text string) { b.WriteString(layout.WrapAfter(prefix, text, width)) }
 	for _, w := range all {
-		hang("  ", "  ", w.What)
+		hang("  ", w.What)
 		if extent := top.DescribeExtent(w, time.UTC); extent != "" {
-			hang("    ", "    ", w.Severity+", "+extent)
+			hang("    ", w.Severity+", "+extent)
 		}
 		if w.Remedy != "" {
-			hang("    -> ", "       ", w.Remedy)
+			hang("    -> ", w.Remedy)
 		}
 	}
 	return b.String()

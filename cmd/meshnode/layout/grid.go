@@ -155,3 +155,9 @@ func Wrap(text string, width int) []string {
 	}
 	return append(out, line)
 }
+
+// WrapAfter wraps a text that follows a prefix, and indents its further lines as far.
+func WrapAfter(prefix, text string, width int) string {
+	indent := Columns(prefix)
+	return prefix + strings.Join(Wrap(text, width-indent), "\n"+strings.Repeat(" ", indent)) + "\n"
+}
