@@ -3,6 +3,7 @@
 set -eu
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8
 hostname debian
+echo 127.0.0.1 debian >>/etc/hosts # for sudo
 ip link set lo up
 ip link add eth0 type veth peer name eth1
 ip addr add 10.0.0.1/24 dev eth0
@@ -10,15 +11,17 @@ ip link set eth0 up
 ip link set eth1 up
 
 # files are all that a package may leave behind.
-files() { find / -xdev \( -path /packages -o -path /proc -o -path /run -o -path /dev -o -path /tmp -o -path /var/lib/dpkg -o -path /var/lib/apt -o -path /var/lib/rpm -o -path /var/log -o -path /var/cache -o -path /root \) -prune -o -print | sort; }
+files() { find / -xdev \( -path /packages -o -path /proc -o -path /run -o -path /dev -o -path /tmp -o -path /var/lib/dpkg -o -path /var/lib/apt -o -path /var/lib/rpm -o -path /var/lib/dnf -o -path /var/log -o -path /var/cache -o -path /root \) -prune -o -print | sort; }
 # answers waits for the app.
 answers() { curl -fsS --retry 60 --retry-delay 1 --retry-all-errors "$1"; }
+manual() { ./manual.sh servers.md "$@"; }
 
+cd /packages
 files >/tmp/before
 cp /etc/passwd /tmp/passwd
 
 echo "== .deb"
-apt-get install -y /packages/*.deb
+manual Debian install
 systemd-analyze verify meshnode.service
 dpkg -c /packages/*.deb
 [ "$(stat -c %a:%U /etc/meshnode/meshnode.env)" = 600:root ]
@@ -26,7 +29,6 @@ dpkg -c /packages/*.deb
 meshnode version
 
 echo "== the README"
-cd /packages
 meshnode run server.js >/tmp/said 2>&1 &
 node=$!
 answers http://localhost:3000/ || { cat /tmp/said; exit 1; }
@@ -51,7 +53,7 @@ kill -TERM $node
 wait $node
 
 echo "== removed"
-apt-get purge -y meshnode
+manual Debian remove
 diff /etc/passwd /tmp/passwd
 files | diff /tmp/before - >/tmp/left || true
 grep '^[<>]' /tmp/left | grep -Ev '^> /var/lib/meshnode(/|$)|^> /etc/[a-z]+-$' && { echo "the .deb left that behind"; exit 1; }
@@ -61,11 +63,17 @@ rm -rf /var/lib/meshnode
 
 echo "== .rpm"
 rpm --initdb
-rpm -i --nodeps /packages/*.rpm # whose dependencies Debian's packages bring
+rpm -i base.rpm
+manual Fedora install
 meshnode version
 getent passwd meshnode
-rpm -e meshnode
+manual Fedora remove
 diff /etc/passwd /tmp/passwd
 files | diff /tmp/before - >/tmp/left || true
 grep '^[<>]' /tmp/left | grep -Ev '^> /etc/[a-z]+-$' && { echo "the .rpm left that behind"; exit 1; }
-exit 0
+
+echo "== .tar.gz"
+manual other install
+meshnode version
+manual other remove
+[ ! -e /usr/local/bin/meshnode ]

@@ -1,18 +1,30 @@
 package cloud
 
 import (
+	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"meshnode/e2e/fixture"
 )
 
+// txt runs txt.js through the script that the manual shows.
 func (c *cloud) txt(verb, name, value string) ([]byte, error) {
-	command := c.Host(1).Command("node", filepath.Join(cloudExamples, "txt.js"), verb, name, value)
-	command.Env = slices.Concat(c.env, []string{"PROVIDER=" + c.mock.name, "ZONE=" + c.mock.zone, "TOKEN=mock-token"})
+	page, err := os.ReadFile("../../../docs/certificates.md")
+	script := regexp.MustCompile("#!/bin/sh[^`]+").Find(page)
+	if script == nil {
+		c.T.Fatalf("the page has no script: %v", err)
+	}
+	ours := strings.NewReplacer("hetzner", c.mock.name, "example.com", c.mock.zone, "...", "mock-token", "/opt/cloud", cloudExamples)
+	program := filepath.Join(c.T.TempDir(), "txt")
+	fixture.WriteExecutable(c.T, program, []byte(ours.Replace(string(script))), 0o755)
+	command := c.Host(1).Command(program, verb, name, value)
+	command.Env = c.env
 	return command.CombinedOutput()
 }
 

@@ -70,8 +70,19 @@ func TestTutorial(t *testing.T) {
 func (w *world) followReadme() {
 	w.await("! meshnode members | grep failed && meshnode delete all")
 	w.await(`mkdir ~/readme; cd ~/readme; echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js`)
-	for _, b := range readBlocks(w.t, "../../../README.md")[1:3] {
-		w.follow(b)
+	blocks := readBlocks(w.t, "../../../README.md")
+	w.follow(blocks[1])
+	w.follow(blocks[2])
+	for command := range strings.Lines(blocks[0].code) {
+		switch command, _, _ = strings.Cut(command, "  "); command {
+		case "make test": // CI runs it
+		case "make demo": // job control gives it a process group, as a terminal does
+			w.follow(block{code: "set -m; (cd ~/meshnode && exec " + command + " >~/demo.log 2>&1) & demo=$!; set +m"})
+			w.awaitFor(5*time.Minute, `curl -fsS "$(grep ^http: ~/demo.log)" >/dev/null`)
+			w.follow(block{code: "kill -INT -$demo; wait $demo; cat ~/demo.log", output: "stopping ..."})
+		default:
+			w.follow(block{code: "(cd ~/meshnode && " + command + ")"})
+		}
 	}
 }
 

@@ -137,7 +137,12 @@ func (w *world) run(command string) (string, error) {
 
 func (w *world) await(command string) {
 	w.t.Helper()
-	lab.Eventually(w.t, time.Minute, func() error {
+	w.awaitFor(time.Minute, command)
+}
+
+func (w *world) awaitFor(limit time.Duration, command string) {
+	w.t.Helper()
+	lab.Eventually(w.t, limit, func() error {
 		_, err := w.run(command)
 		return err
 	})
