@@ -29,6 +29,9 @@ function findResponse(socket) {
   return socket[state].pending > 0 ? socket._httpMessage : null;
 }
 
+// A stream has no duration to judge. headersSent would not do: it is true after writeHead, before anything is sent.
+const isStream = (response) => response._headerSent;
+
 function count(status) {
   classes[status < 200 ? 0 : Math.min((status / 100) | 0, 5) - 1]++;
   counted = true;
@@ -47,11 +50,10 @@ function onClose(hadError) {
   const response = findResponse(this);
   open.delete(this);
   if (!response) return;
-  if (response.headersSent) count(response.statusCode); // a stream, which has no duration to judge
-  else {
-    count(hadError || this.readableEnded ? clientGone : dropped);
-    time(this[state]);
-  }
+  const s = this[state];
+  if (isStream(response)) count(response.statusCode);
+  else count(!response.errored && (hadError || this.readableEnded) ? clientGone : dropped);
+  if (!isStream(response) || s.overdue === s.since) time(s); // only a duration tells meshnode that a hang is over
 }
 
 function onStart({ socket }) {
@@ -95,9 +97,13 @@ function end() {
 function findOverdue() {
   looked = now();
   for (const socket of open) {
+    if (socket._handle === null && !socket.destroyed) { // it was sent to another process, and never closes here
+      open.delete(socket);
+      continue;
+    }
     const s = socket[state];
     const response = findResponse(socket);
-    if (!response || response.headersSent || looked - s.since <= overdueTime || s.overdue === s.since) continue;
+    if (!response || isStream(response) || looked - s.since <= overdueTime || s.overdue === s.since) continue;
     s.overdue = s.since;
     overdue++;
     counted = true;
