@@ -2,8 +2,10 @@ package monitoring
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -104,4 +106,32 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 	suite.AwaitOutput(t, first, "h1 reaches h3 again", "events")
 	stopped.Kill()
 	suite.AwaitOutput(t, first, "h1 has lost contact with h3", "events")
+}
+
+// A server that is cut off sees the others fail, and cannot reach the webhook.
+func TestCutOffServerLeavesNoFalseAlarm(t *testing.T) {
+	if !suite.Full() {
+		t.Skip("takes two minutes: make test-monitoring")
+	}
+	lab.Beside(t)
+	c := startCluster(t, 3)
+	first, cut := c.nodes[0], c.nodes[2]
+	cut.Cut()
+	c.awaitMessage(api.FindingServer, 1, "started")
+	awaitWarning := func(want bool) {
+		lab.Eventually(t, 90*time.Second, func() error {
+			if out := cut.Must("status").Out; strings.Contains(out, "a notification from h3 has not arrived") != want {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
+	awaitWarning(true)
+	cut.Mend()
+	c.awaitMessage(api.FindingServer, 2, "resolved")
+	awaitWarning(false)
+	out := first.Must("events").Out
+	if !strings.Contains(out, "h3 has lost contact with h") || regexp.MustCompile(`h[12] (\S+ )?has failed`).MatchString(out) {
+		t.Errorf("want that h3 has lost contact, and no other server as failed:\n%s", out)
+	}
 }

@@ -6,12 +6,17 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/node/api"
+	"meshnode/node/cluster"
+	"meshnode/node/control/events"
 )
 
 func TestEachFindingIsToldOnce(t *testing.T) {
@@ -155,9 +160,12 @@ func TestEndHasTheSeverityOfItsStart(t *testing.T) {
 }
 
 func TestShortGapDoesNotDropARetry(t *testing.T) {
-	w := New(Options{})
+	recorder := events.NewRecorder(filepath.Join(t.TempDir(), events.FileName), &cluster.View{}, hclog.NewNullLogger())
+	recorder.Record(api.Event{Kind: api.EventFinding, Finding: "key", Text: "it is slow"})
+	recorder.Record(api.Event{Kind: api.EventResolved, Finding: "other", Text: "told by another server"})
+	w := New(Options{Events: recorder})
 	w.wasFirst, w.findings["key"] = true, &tracked{told: true, gone: time.Now()}
-	if w.webhook.isOver("key") || !w.webhook.isOver("other") {
+	if w.webhook.isOver(t.Context(), "key") || !w.webhook.isOver(t.Context(), "other") {
 		t.Error("a finding is over only when its end is told")
 	}
 }
@@ -167,6 +175,20 @@ func TestSecretsInOutputAreHidden(t *testing.T) {
 		[]string{"KEY=sk_live_1", "MODE=1", "PART=sk_live"})
 	if want := "exited: key (secret) for postgres://app:(secret)@db:5432/shop, mode 1 at http://db:80/a@b"; got != want {
 		t.Error(got)
+	}
+}
+
+func TestPartsOfSecretsAreHidden(t *testing.T) {
+	token := strings.Repeat("0123456789", 25)
+	secrets := []string{"TOKEN=" + token, "KEY=first line\r\nsecond line\n", "URL=postgres://app:password@db/shop"}
+	for text, want := range map[string]string{
+		"(invalid token " + token[:180] + ")": "(invalid token (secret))",
+		"bad key: second line":                "bad key: (secret)",
+		"no postgres at postgres://app:passw": "no postgres at (secret)",
+	} {
+		if got := hideSecrets(text, secrets); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

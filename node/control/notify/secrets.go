@@ -4,22 +4,34 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 
 	"meshnode/store/spec"
 )
 
-// minSecret keeps a value like 1 or true from making the text unreadable.
-const minSecret = 5
+const (
+	// minSecret keeps a value like 1 or true from making the text unreadable.
+	minSecret = 5
+	// minPrefix is from how many bytes on the beginning of a secret is hidden. "postgres://" is shorter.
+	minPrefix = 12
+)
 
 var passwordInURL = regexp.MustCompile(`(://[^\s/:@]*:)[^\s/]+@`)
 
-// hideSecrets prepares a finding for a webhook outside the cluster. It may quote a line that an app has printed.
+// hideSecrets prepares a finding for a webhook outside the cluster. It may quote the beginning of one line that an app has printed.
 func hideSecrets(text string, variables []string) string {
 	var values []string
 	for _, variable := range variables {
-		if _, value, _ := strings.Cut(variable, "="); len(value) >= minSecret {
-			values = append(values, value)
+		_, value, _ := strings.Cut(variable, "=")
+		for line := range strings.Lines(value) {
+			line = strings.TrimSpace(line)
+			if len(line) >= minSecret {
+				values = append(values, line)
+			}
+			if prefix := findLongestPrefix(text, line); len(prefix) >= minPrefix {
+				values = append(values, prefix)
+			}
 		}
 	}
 	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may be a part of another
@@ -27,4 +39,9 @@ func hideSecrets(text string, variables []string) string {
 		text = strings.ReplaceAll(text, value, spec.Masked)
 	}
 	return passwordInURL.ReplaceAllString(text, "${1}"+spec.Masked+"@")
+}
+
+// findLongestPrefix returns the longest beginning of a secret that a text contains.
+func findLongestPrefix(text, secret string) string {
+	return secret[:sort.Search(len(secret), func(i int) bool { return !strings.Contains(text, secret[:i+1]) })]
 }

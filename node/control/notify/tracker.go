@@ -133,14 +133,20 @@ func (t tracker) isBusy() bool {
 	return false
 }
 
-// resume takes in what was told before, by this server or by another one. The events come oldest first. It returns each finding's last one.
-func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
-	last = make(map[string]api.Event)
+// findLastEvents returns each finding's last event, by its key. The events come oldest first.
+func findLastEvents(events []api.Event) map[string]api.Event {
+	last := make(map[string]api.Event)
 	for _, e := range events {
 		if e.Finding != "" {
 			last[e.Finding] = e
 		}
 	}
+	return last
+}
+
+// resume takes in what was told before, by this server or by another one. It returns each finding's last event.
+func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
+	last = findLastEvents(events)
 	for key, e := range last {
 		switch f := t[key]; {
 		case e.Kind == api.EventFinding && (f == nil || !f.told):

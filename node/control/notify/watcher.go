@@ -56,10 +56,9 @@ func New(o Options) *Watcher {
 		}
 		return "", nil
 	})
-	w.webhook.isOver = func(key string) bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return w.wasFirst && w.findings[key] == nil
+	w.webhook.isOver = func(ctx context.Context, key string) bool { // another server may have told the end
+		all, _ := o.Events.Gather(ctx, api.Request{}, api.EventQuery{Lines: api.MaxEvents}) // it has no error
+		return findLastEvents(all)[key].Kind == api.EventResolved
 	}
 	return w
 }
@@ -104,11 +103,11 @@ func (w *Watcher) isFirst(ctx context.Context) bool {
 func (w *Watcher) look(ctx context.Context) (busy bool) {
 	target := w.o.Cluster.State().Secrets[spec.NotifySecret]
 	newTarget := target.Time != w.target.Time
-	if newTarget {
-		w.webhook.failure.Store(nil)
-	}
 	var status api.Status
 	first, all := w.isFirst(ctx), api.EventQuery{Lines: api.MaxEvents}
+	if newTarget || !first { // a server that was cut off sends no further message that could end the warning
+		w.webhook.failure.Store(nil)
+	}
 	if w.target = target; first {
 		status = w.o.Look(ctx)
 	}

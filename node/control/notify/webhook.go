@@ -33,7 +33,7 @@ const (
 // webhook sends messages one after the other, so that an end never overtakes its beginning.
 type webhook struct {
 	target  func() (string, error) // empty = there is none
-	isOver  func(key string) bool
+	isOver  func(ctx context.Context, key string) bool
 	untold  map[string]bool // findings whose beginning has not arrived; only run uses it
 	client  *http.Client
 	queue   chan Change
@@ -42,7 +42,7 @@ type webhook struct {
 }
 
 func newWebhook(target func() (string, error)) *webhook {
-	return &webhook{target: target, isOver: func(string) bool { return false }, untold: make(map[string]bool),
+	return &webhook{target: target, isOver: func(context.Context, string) bool { return false }, untold: make(map[string]bool),
 		queue: make(chan Change, maxQueued), client: &http.Client{Timeout: requestTime,
 			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
 			// A redirected POST would become a GET, and look delivered.
@@ -79,7 +79,7 @@ func (w *webhook) deliver(ctx context.Context, c Change) {
 	}
 	w.untold[key] = true
 	for attempt := range maxAttempts {
-		if c.Event == started && attempt > 0 && w.isOver(key) { // an alarm about what is over would only wake somebody
+		if c.Event == started && attempt > 0 && w.isOver(ctx, key) { // an alarm about what is over would only wake somebody
 			return
 		}
 		target, err := w.target()
