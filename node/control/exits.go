@@ -34,11 +34,22 @@ func (e *Exits) Add(x supervisor.Exit) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.last) == exitsKept {
-		e.last = append(e.last[:0], e.last[1:]...)
+		e.dropOldest()
 	}
 	e.last = append(e.last,
 		exit{api.Exit{Time: time.Now().UTC(), App: x.App, Worker: strconv.Itoa(x.Slot), Release: x.Release, Code: x.Code,
 			Signal: x.Signal, Reason: x.Reason, Failed: x.Cause.Failed}, x.AppID})
+}
+
+// dropOldest takes from the app that has the most, so that its crashes or reloads do not end the finding about another one.
+func (e *Exits) dropOldest() {
+	counts, most := make(map[string]int), 0
+	for _, x := range e.last {
+		counts[x.App]++
+		most = max(most, counts[x.App])
+	}
+	i := slices.IndexFunc(e.last, func(x exit) bool { return counts[x.App] == most })
+	e.last = slices.Delete(e.last, i, i+1)
 }
 
 // list returns them, newest first, as ends on the given node. It leaves out those of a deleted app whose name is in use again.

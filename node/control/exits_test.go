@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/node/api"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -40,5 +41,19 @@ func TestAppThatCrashesAgainAndAgain(t *testing.T) {
 		if d := cmp.Diff(c.want, what); d != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, d)
 		}
+	}
+}
+
+func TestExitsOfOneAppLeaveThoseOfAnother(t *testing.T) {
+	var exits Exits
+	for i := range crashesTold + 2*exitsKept {
+		exits.Add(supervisor.Exit{Worker: supervisor.Worker{App: map[bool]string{true: "shop", false: "noisy"}[i < crashesTold]}})
+	}
+	counts := make(map[string]int)
+	for _, x := range exits.list("a", spec.Apps{}) {
+		counts[x.App]++
+	}
+	if diff := cmp.Diff(map[string]int{"shop": crashesTold, "noisy": exitsKept - crashesTold}, counts); diff != "" {
+		t.Error(diff)
 	}
 }

@@ -148,12 +148,14 @@ func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
 	return e
 }
 
+const wasReplaced = " was replaced: "
+
 // DescribeExit returns an event without a text for a worker that was stopped as an operator has asked.
 func DescribeExit(x supervisor.Exit, node string) api.Event {
 	e, worker := api.Event{Kind: "worker", App: x.App, Severity: api.SeverityWarning}, fmt.Sprintf("%s/%d on %s", x.App, x.Slot, node)
 	switch {
 	case x.Cause.Replaced != "":
-		e.Text = worker + " was replaced: " + x.Cause.Replaced
+		e.Text = worker + wasReplaced + x.Cause.Replaced
 	case x.Cause.Finished:
 		e.Kind, e.Severity = "job", ""
 		e.Text = worker + " has run: " + x.Reason

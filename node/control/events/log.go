@@ -35,6 +35,9 @@ func groupOf(e api.Event) group {
 	if e.Kind == api.EventResolved {
 		return group{e.App, api.EventFinding}
 	}
+	if e.Kind == "worker" && strings.Contains(e.Text, wasReplaced) { // crashes must not displace the reason
+		return group{e.App, wasReplaced}
+	}
 	return group{e.App, e.Kind}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
+	"meshnode/node/supervisor"
 )
 
 func TestCrashLoopsDisplaceOnlyCrashes(t *testing.T) {
@@ -100,5 +101,21 @@ func TestStopExplainsOnlyTheEndOfItsOwnRun(t *testing.T) {
 	}
 	if member.StartedAt = time.Unix(1000, 0); l.wasStopping(member) {
 		t.Error("a later run, whose clock is behind, has stopped too")
+	}
+}
+
+func TestCrashesLeaveTheReasonOfAReplacement(t *testing.T) {
+	l := OpenLog(filepath.Join(t.TempDir(), FileName))
+	for i := range 2 * maxPerGroup {
+		x := supervisor.Exit{Worker: supervisor.Worker{App: "shop"}}
+		if x.Cause.Failed = i > 0; i == 0 {
+			x.Cause.Replaced = "it uses 210 MiB"
+		}
+		e := DescribeExit(x, "a")
+		e.ID, e.Time = fmt.Sprint(i), time.Unix(int64(i), 0)
+		l.Add(e)
+	}
+	if got := l.List(api.EventQuery{Lines: api.MaxEvents})[0].Text; got != "shop/0 on a was replaced: it uses 210 MiB" {
+		t.Error(got)
 	}
 }
