@@ -1,6 +1,7 @@
 package control
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +20,7 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/node/api"
+	"meshnode/node/control/events"
 	"meshnode/node/control/monitor"
 	"meshnode/node/telemetry/history"
 	"meshnode/store/spec"
@@ -41,17 +45,41 @@ func startPeer(b *testing.B, node string) *api.Client {
 	}
 	statusText, errStatus := json.Marshal(status)
 	historyText, errHistory := json.Marshal(slices.Repeat([]api.LocalStep{{Requests: &requests, Memory: 123456789, Seconds: 60}}, 60))
+	eventsText, errEvents := json.Marshal(listEvents(200))
+	logText, errLog := json.Marshal(api.LogLine{Time: time.Now(), Node: node, App: "app0", Worker: "1", Text: strings.Repeat("word ", 20)})
+	texts := map[string][]byte{"status": statusText, "history": historyText, "events": eventsText,
+		"logs": bytes.Repeat(append(logText, '\n'), 30)}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err := errors.Join(err, errStatus, errHistory); err != nil {
+	if err := errors.Join(err, errStatus, errHistory, errEvents, errLog); err != nil {
 		b.Fatal(err)
 	}
 	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = w.Write(map[bool][]byte{true: statusText, false: historyText}[strings.HasSuffix(r.URL.Path, "status")])
+		_, _ = w.Write(texts[path.Base(r.URL.Path)])
 	})}
 	go func() { _ = server.Serve(listener) }()
 	client := api.NewClient(func(context.Context) (net.Conn, error) { return net.Dial("tcp", listener.Addr().String()) })
 	b.Cleanup(func() { client.Close(); server.Close() })
 	return client
+}
+
+func listEvents(count int) (all []api.Event) {
+	for i := range count {
+		all = append(all, api.Event{ID: fmt.Sprint(i), Time: time.Unix(int64(i), 0), Kind: fmt.Sprint("kind", i%5), App: fmt.Sprint("app", i%4),
+			Text: "app0/1 on web-1 was replaced: it uses 210 MiB"})
+	}
+	return all
+}
+
+// readLogs asks each server for the last lines of an app.
+func readLogs(b *testing.B, peers map[string]*api.Client) {
+	b.Helper()
+	for _, peer := range peers {
+		lines := 0
+		err := peer.ReadLines(b.Context(), api.OpLocalLogs, api.LogQuery{}, func(api.LogLine) error { lines++; return nil })
+		if err != nil || lines != 30 {
+			b.Fatal(lines, err)
+		}
+	}
 }
 
 func askAll[In, Out any](b *testing.B, peers map[string]*api.Client, op api.Operation[In, Out], in In) map[string]Out {
@@ -80,15 +108,30 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// One round is a minute of a dashboard: 20 times the status, and once the history. The CPU time includes the peers' HTTP, and no TLS.
+// One round is a minute of a dashboard that shows an app: 20 times events, ten times the status, four times workers and logs, and once
+// the history. The CPU time includes the peers' HTTP, and no TLS.
 func BenchmarkViewerOf100Servers(b *testing.B) {
 	peers := make(map[string]*api.Client)
 	for i := range 100 {
 		peers[fmt.Sprint("web-", i)] = startPeer(b, fmt.Sprint("web-", i))
 	}
+	keepers := map[string]*api.Client{"web-0": peers["web-0"], "web-1": peers["web-1"]}
+	log := events.OpenLog(filepath.Join(b.TempDir(), events.FileName))
+	for _, e := range listEvents(api.MaxEvents) {
+		log.Add(e)
+	}
 	before := cpuTime()
 	for b.Loop() {
+		for range 4 {
+			workersByApp(askAll(b, peers, api.OpLocalStatus, api.Brief("app0")))
+			readLogs(b, peers)
+		}
 		for range 20 {
+			query := api.EventQuery{App: "app0", Lines: 100, Overview: true}
+			log.List(query)
+			askAll(b, keepers, api.OpLocalEvents, query)
+		}
+		for range 10 {
 			all, status := askAll(b, peers, api.OpLocalStatus, api.Scope{}), api.Status{}
 			for app := range workersByApp(all) {
 				status.Apps = append(status.Apps, api.AppStatus{App: app, Usage: api.Usage{Requests: monitor.Summarize(all, app)}})

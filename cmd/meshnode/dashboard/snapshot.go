@@ -35,25 +35,26 @@ type Source struct {
 	mu      sync.Mutex // is held while it asks, and guards all below
 	status  cached[api.None, api.Status]
 	history cached[api.HistoryQuery, []api.Point]
+	workers cached[string, []api.WorkerStatus]
+	logs    cached[string, []api.LogLine]
 }
 
-// cached is the answer to the last question.
+// cached is the result of the last query.
 type cached[In comparable, Out any] struct {
-	question In
-	answer   Out
-	asked    time.Time
+	query  In
+	result Out
+	asked  time.Time
 }
 
-func (c *cached[In, Out]) ask(ctx context.Context, client *api.Client, op api.Operation[In, Out], in In, maxAge time.Duration) (Out,
-	error) {
-	if c.question == in && time.Since(c.asked) < maxAge {
-		return c.answer, nil
+func (c *cached[In, Out]) get(query In, maxAge time.Duration, fetch func() (Out, error)) (Out, error) {
+	if c.query == query && time.Since(c.asked) < maxAge {
+		return c.result, nil
 	}
-	answer, err := api.Ask(ctx, client, op, in)
+	result, err := fetch()
 	if err == nil {
-		*c = cached[In, Out]{in, answer, time.Now()}
+		*c = cached[In, Out]{query, result, time.Now()}
 	}
-	return answer, err
+	return result, err
 }
 
 // Take returns a snapshot of the cluster, or of one app. Only a missing status is an error.
@@ -62,7 +63,11 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 	defer cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status, err := s.status.ask(ctx, s.Client, api.OpStatus, api.None{}, Refresh/2)
+	// Each server takes part in all but the events, so a large cluster is asked less often.
+	perServer := func(d time.Duration) time.Duration { return time.Duration(len(s.status.result.Members)) * d }
+	status, err := s.status.get(api.None{}, max(Refresh/2, perServer(45*time.Millisecond)), func() (api.Status, error) {
+		return api.Ask(ctx, s.Client, api.OpStatus, api.None{})
+	})
 	if err != nil {
 		return Snapshot{}, err
 	}
@@ -74,21 +79,29 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 			out.Missing = err.Error()
 		}
 	}
-	// A history costs each server's part of it, so a large cluster is asked less often.
-	maxAge := max(min(q.Step/4, time.Minute), Refresh, time.Duration(len(status.Members))*600*time.Millisecond)
-	out.History, err = s.history.ask(ctx, s.Client, api.OpHistory, q, maxAge)
+	maxAge := max(min(q.Step/4, time.Minute), Refresh, perServer(600*time.Millisecond))
+	out.History, err = s.history.get(q, maxAge, func() ([]api.Point, error) { return api.Ask(ctx, s.Client, api.OpHistory, q) })
 	note(err)
 	out.Events, err = api.Ask(ctx, s.Client, api.OpEvents, api.EventQuery{App: q.App, Lines: shownEvents, Overview: true})
 	note(err)
 	if q.App != "" {
-		out.Workers, err = api.Ask(ctx, s.Client, api.OpWorkers, api.WorkersQuery{App: q.App})
+		maxAge = perServer(150 * time.Millisecond)
+		out.Workers, err = s.workers.get(q.App, maxAge, func() ([]api.WorkerStatus, error) {
+			return api.Ask(ctx, s.Client, api.OpWorkers, api.WorkersQuery{App: q.App})
+		})
 		note(err)
-		note(s.Client.ReadLines(ctx, api.OpLogs, api.LogQuery{Apps: []string{q.App}, Lines: shownLines}, func(l api.LogLine) error {
-			if l.Kind == "" {
-				out.Logs = append(out.Logs, l)
-			}
-			return nil
-		}))
+		out.Logs, err = s.logs.get(q.App, maxAge, func() ([]api.LogLine, error) { return s.readLogs(ctx, q.App) })
+		note(err)
 	}
 	return out, nil
+}
+
+func (s *Source) readLogs(ctx context.Context, app string) (lines []api.LogLine, err error) {
+	err = s.Client.ReadLines(ctx, api.OpLogs, api.LogQuery{Apps: []string{app}, Lines: shownLines}, func(l api.LogLine) error {
+		if l.Kind == "" {
+			lines = append(lines, l)
+		}
+		return nil
+	})
+	return lines, err
 }

@@ -126,7 +126,7 @@ func DescribeExtent(w api.Warning, zone *time.Location) string {
 		return ""
 	}
 	format := "15:04:05 MST"
-	if time.Since(w.Since) > 20*time.Hour {
+	if needsDate(w.Since) {
 		format = "2006-01-02 15:04 MST"
 	}
 	text := "since " + w.Since.In(zone).Format(format)
@@ -135,6 +135,9 @@ func DescribeExtent(w api.Warning, zone *time.Location) string {
 	}
 	return text
 }
+
+// needsDate reports whether the time of day alone could be taken for today's.
+func needsDate(t time.Time) bool { return time.Since(t) > 20*time.Hour }
 
 func (v *View) drawChart() line {
 	bars, peak := []rune(" ▁▂▃▄▅▆▇█"), 1e-9
@@ -239,12 +242,17 @@ func (v *View) drawEvents(whole bool) (lines []line) {
 			continue
 		}
 		seen[e.Kind+e.App] = e.Repeats()
-		texts, begin := []string{e.Text}, markOf(e.Severity)+" "+e.Time.Local().Format(time.TimeOnly)+"  "
+		format := time.TimeOnly
+		if needsDate(e.Time) {
+			format = "Jan 2 15:04"
+		}
+		texts, begin := []string{e.Text}, markOf(e.Severity)+" "+e.Time.Local().Format(format)+"  "
+		indent := layout.Columns(begin)
 		if whole {
-			texts = layout.Wrap(screen.Line(e.Text), v.Width-12)
+			texts = layout.Wrap(screen.Line(e.Text), v.Width-indent)
 		}
 		for _, text := range texts {
-			lines, begin = append(lines, line{e.Severity, begin + text}), strings.Repeat(" ", 12)
+			lines, begin = append(lines, line{e.Severity, begin + text}), strings.Repeat(" ", indent)
 		}
 	}
 	return lines

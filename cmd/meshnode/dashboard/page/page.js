@@ -9,12 +9,14 @@ function readView() {
 }
 const link = ({ app, span }) => `#${new URLSearchParams(app ? { app, span } : { span })}`;
 
-// show replaces a part of the page only if it differs, and keeps the keyboard's place and a selection in it.
+// show replaces a part of the page only if it differs, and keeps the keyboard's place. Only lists of the past wait while they hold a
+// selection: a forgotten one must not hide an outage.
 function show(id, ...children) {
   const part = document.getElementById(id);
   const next = el('div', {}, children);
   const selection = getSelection();
-  if (next.innerHTML === part.innerHTML || (!selection.isCollapsed && part.contains(selection.anchorNode))) return;
+  const held = ['events', 'logs'].includes(id) && !selection.isCollapsed && part.contains(selection.anchorNode);
+  if (held || next.innerHTML === part.innerHTML) return;
   const focusable = () => [...part.querySelectorAll('a, [tabindex]')];
   const focused = focusable().indexOf(document.activeElement);
   const href = document.activeElement.getAttribute('href');
