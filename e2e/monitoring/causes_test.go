@@ -86,6 +86,7 @@ func (c *cluster) startPostgres() postgres {
 // startService runs an HTTP service that responds after 60 ms, or ten times as late.
 func (c *cluster) startService() (address string, setSlow func(bool)) {
 	var slow atomic.Bool
+	c.delay = 600 * time.Millisecond
 	return c.serveAfter(func() time.Duration {
 		return time.Duration(map[bool]int{true: 600, false: 60}[slow.Load()]) * time.Millisecond
 	}), slow.Store
@@ -124,6 +125,7 @@ func hungService(port int, flags ...string) func(*cluster) (*load, func(bool), s
 
 func slowDatabaseOfNode(c *cluster) (*load, func(bool), string) {
 	db := c.startPostgres()
+	c.delay = 100 * time.Millisecond
 	c.startShop("-env", "PGHOST="+db.ip)
 	return c.startLoad(3000, 30, "/"), db.setSlow, db.ip + ":5432 (PostgreSQL), which responds after about"
 }
@@ -143,6 +145,7 @@ func slowDatabaseOfPython(c *cluster) (*load, func(bool), string) {
 		c.t.Skip("needs: apt-get install gunicorn python3-psycopg2")
 	}
 	db := c.startPostgres()
+	c.delay = 100 * time.Millisecond
 	c.nodes[0].Must("start", "-n", "db", "-port", "127.0.0.1:5432", "-connect", db.ip+":5432", "-settle", "0")
 	c.nodes[0].Must("start", append(asSite("-n", "shop", "-i", "1", "-settle", "0", "-env", "PGHOST=127.0.0.1", "-env",
 		"PYTHONDONTWRITEBYTECODE=1",
@@ -243,6 +246,7 @@ func (s scenario) run(t *testing.T) {
 		if times = append(times, time.Since(begun).Round(time.Second)); m.Finding.Cause != s.cause || m.Finding.Requests == 0 {
 			t.Errorf("run %d: want the cause %s, and a number of requests: %+v", run+1, s.cause, m.Finding)
 		}
+		c.checkDelay(m.Text)
 		if setFault(false); suite.Full() {
 			suite.CheckTime(t, "all views have the cause", times[run], 30*time.Second)
 			c.awaitMessage(api.FindingSlow, 2*run+2, "resolved")
@@ -252,4 +256,15 @@ func (s scenario) run(t *testing.T) {
 		}
 	}
 	t.Logf("named in all views after %v", times)
+}
+
+// checkDelay compares the delay that a finding names with the real one. It is estimated from samples, so it may be off by half.
+func (c *cluster) checkDelay(text string) {
+	_, named, _ := strings.Cut(text, "responds after about ")
+	var number, unit string
+	_, _ = fmt.Sscan(named, &number, &unit) // without them, the duration is 0
+	got, _ := time.ParseDuration(number + strings.TrimRight(unit, ",;."))
+	if c.delay > 0 && (got < c.delay/2 || got > c.delay*3/2) {
+		c.t.Errorf("want a delay of about %v: %s", c.delay, text)
+	}
 }

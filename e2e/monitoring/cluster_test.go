@@ -25,6 +25,7 @@ type cluster struct {
 	*lab.Lab
 	t     *testing.T
 	nodes []*lab.Node
+	delay time.Duration // of a dependency while it is slow; 0 = it hangs, or there is none
 
 	mu       sync.Mutex
 	messages []message
