@@ -8,7 +8,7 @@ import (
 
 // Names of what the store measures, below the prefix of the sink.
 const (
-	metricApply       = "apply"            // time of a proposal, from asking to the answer
+	metricApply       = "apply"            // time of a proposal, from the request to the response
 	metricRefused     = "refused_busy"     // proposals over the limit
 	metricStreams     = "refused_streams"  // streams over the limit
 	metricFalse       = "refused_messages" // messages of peers under a false name, or from expelled servers

@@ -73,7 +73,9 @@ files | diff /tmp/before - >/tmp/left || true
 grep '^[<>]' /tmp/left | grep -Ev '^> /etc/[a-z]+-$' && { echo "the .rpm left that behind"; exit 1; }
 
 echo "== .tar.gz"
+files >/tmp/before
 manual other install
+hash -r
 meshnode version
 manual other remove
-[ ! -e /usr/local/bin/meshnode ]
+files | diff /tmp/before -

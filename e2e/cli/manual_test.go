@@ -42,7 +42,7 @@ var elsewhere = map[string]string{
 	"meshnode deploy":                                                      "TestDeploy",
 	"meshnode deploy -canary 10%":                                          "TestCanary",
 	"meshnode promote shop":                                                "TestCanary",
-	"meshnode kill":                                                        "TestMoveFromPM2",
+	"meshnode kill":                                                        "TestCallsThatTheKernelLacks",
 	"meshnode leave":                                                       "TestLogsDescribeLeave",
 	"meshnode recover":                                                     "TestMajorityLostForGood",
 	"meshnode recover -lost web-1,web-3":                                   "TestMajorityLostForGood",

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httputil"
 	"os"
@@ -22,7 +23,7 @@ import (
 func isTutorial(page string) bool { return strings.HasPrefix(page, "tutorial") }
 
 // exchange is a request to shop.example.com, unless it names another host, and a pattern for the response with its headers. Without a
-// request, the pattern is for the command's output.
+// request, the pattern is for the command's output. The request's query may ask for ann's password, or for a body of 2 MB.
 type exchange struct {
 	command       string // runs before
 	request, want string
@@ -36,23 +37,27 @@ var appFileEffects = map[string][]exchange{
 		{"", "www.example.com/deep/link", "200 OK.*the home page"}},
 	"Redirect": {{"", "/old?a=1", `301.*Location: /new\?a=1`}, {"", "/old/", "200 OK"},
 		{"", "/blog/a", "Location: https://blog.example.com/a"}, {"", "www.shop.example.com/a", "Location: https://shop.example.com/a"}},
-	"Set headers": {{"", "/", `Link: </style.css>.*X-Frame-Options: DENY.*"x-shop":"berlin"`}},
-	"Protect a path": {{"", "/", "200 OK"}, {"", "/ADMIN", "401 Un"}, {"", "/metrics", "403 For"}, {"", "/a/dump.sql",
-		"403 For"}},
-	"Limit uploads and request rates":  {{"", "/login", "200 OK"}, {"", "/login", "429 Too"}},
-	"WebSockets and sticky sessions":   {{"", "/", "Set-Cookie: "}, {"", "/ws", "the second port"}},
-	"Show error and maintenance pages": {{"", "/hang-up", "502 Bad.*back soon"}, {"stop shop", "/", "503 Ser.*back soon"}},
-	"Log requests":                     {{"", "/cart", "200 OK"}, {"logs -access -raw api", "", `/cart.*"worker_seconds"`}},
-	"Behind another proxy":             {{"", "/", `"x-real-ip":"198.51.100.7"`}},
-	"gRPC":                             {{"", "orders.example.com/", "orders over HTTP/2"}},
-	"Secret variables":                 {{"logs -raw mailer", "", "smtp://shop:secret@mail.example.com"}},
-	"meshnode":                         {{"", "/", "server.js / "}},
+	// The headers are sorted, so X-Powered-By would be the last.
+	"Set headers": {{"", "/", `Link: </style.css>.*X-Frame-Options: DENY\r\n\r\n.*"x-shop":"berlin"`}},
+	"Protect a path": {{"", "/", "200 OK"}, {"", "/ADMIN", "401 Un"}, {"", "/admin?password", "200 OK"},
+		{"", "/metrics", "403 For"}, {"", "/a/dump.sql", "403 For"}},
+	"Limit uploads and request rates": {{"", "/login", "200 OK"}, {"", "/login", "429 Too"}, {"", "/?body", "413 "},
+		{"", "/upload?body", "200 OK"}},
+	"Close a site for everybody but you": {{"", "/", "403 For.*back soon"}},
+	"WebSockets and sticky sessions":     {{"", "/", "Set-Cookie: "}, {"", "/ws", "the second port"}},
+	"Show error and maintenance pages":   {{"", "/hang-up", "502 Bad.*back soon"}, {"stop shop", "/", "503 Ser.*back soon"}},
+	"Log requests":                       {{"", "/cart", "200 OK"}, {"logs -access -raw api", "", `/cart.*"worker_seconds"`}},
+	"Behind another proxy":               {{"", "/", `"x-real-ip":"198.51.100.7"`}},
+	"gRPC":                               {{"", "orders.example.com/", "orders over HTTP/2"}},
+	"Secret variables":                   {{"logs -raw mailer", "", "smtp://shop:secret@mail.example.com"}},
+	"meshnode":                           {{"", "/", "server.js / "}},
 }
 
 const manualServer = `const { basename } = require('path'), { createServer } = require('http');
 if (process.env.MESHNODE_APP === 'chat') createServer((q, r) => r.end('the second port')).listen(8081);
 createServer((q, r) => q.url === '/hang-up' ? q.socket.destroy() :
-  r.end(basename(__filename) + ' ' + q.url + ' ' + JSON.stringify(q.headers))).listen(3000);`
+  q.resume().on('end', () => r.setHeader('X-Powered-By', 'Node')
+    .end(basename(__filename) + ' ' + q.url + ' ' + JSON.stringify(q.headers)))).listen(3000);`
 
 var manualProject = map[string]string{
 	"server.js": manualServer, "api.js": manualServer, "public/logo.txt": "the logo", "dist/index.html": "the home page",
@@ -135,6 +140,13 @@ func dumpResponse(t *testing.T, l *lab.Lab, n *lab.Node, target string) string {
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL(80, "/"+path), nil)
 	if err != nil {
 		t.Fatal(err)
+	}
+	switch request.URL.RawQuery {
+	case "password":
+		request.SetBasicAuth("ann", "secret")
+	case "body":
+		request.Method, request.ContentLength = http.MethodPost, 2<<20
+		request.Body = io.NopCloser(strings.NewReader(strings.Repeat("x", 2<<20)))
 	}
 	request.Host = cmp.Or(host, "shop.example.com")
 	request.Header.Set("X-Forwarded-For", "198.51.100.7")

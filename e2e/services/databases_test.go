@@ -194,6 +194,18 @@ func externalDatabases(t *testing.T, d *debianLab) {
 	d.sh(1, "meshnode delete db; "+sqlAt(5432, "select 1"))
 }
 
+func convertSinglePostgres(t *testing.T, d *debianLab) {
+	d.bootSystemd(1)
+	d.startDebianPostgres(1)
+	d.sh(1, "meshnode start -n db -connect 127.0.0.1:5432 -on-node h1 -port 127.0.0.1:5432")
+	d.await(3, sqlAt(5432, "create table kept as select 42; select * from kept"), "42")
+	d.follow(1)
+	for host := 1; host <= 3; host++ {
+		d.await(host, sqlAt(5432, "select *, inet_server_port() from kept"), "42|5433")
+	}
+	d.sh(2, "pg_basebackup -h 127.0.0.1 -p 5432 -U postgres -c fast -D "+t.TempDir()) // as the replica's first step does
+}
+
 func postgresFailover(t *testing.T, d *debianLab) {
 	d.bootSystemd(1)
 	d.bootSystemd(2)

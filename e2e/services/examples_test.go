@@ -28,6 +28,7 @@ var examplePages = map[string][]example{
 		{[]string{"PostgreSQL as an app", "Redis as an app", "Backups"}, 6, "redis-server", databasesAsApps},
 		{[]string{"A database under systemd"}, 3, "redis-server systemd", externalDatabases},
 		{[]string{"PostgreSQL with a replica"}, 3, "redis-server systemd", postgresFailover},
+		{[]string{"Add a replica to a single PostgreSQL"}, 3, "redis-server systemd", convertSinglePostgres},
 		{[]string{"Patroni"}, 3, "patroni python3-etcd etcd-server curl", patroniSwitchover},
 		{[]string{"Redis with a replica"}, 3, "redis-server", redisFailover},
 		{[]string{"Redis with Sentinel"}, 3, "redis-server", sentinelFailover},

@@ -51,7 +51,7 @@ type AuditQuery struct {
 	Copies bool
 }
 
-// Audit is the answer to an AuditQuery.
+// Audit is the result of an AuditQuery.
 type Audit struct {
 	Entries []AuditEntry `json:"entries"` // oldest first
 	Missing []Missing    `json:"missing"` // nodes whose entries are not among them

@@ -47,7 +47,7 @@ type Deployment struct {
 	State   string           `json:"state"`             // `running`, `held`, `done`, `failed` or `rolled-back`
 	Atomic  bool             `json:"atomic"`            // all apps go back if one fails
 	Apps    []DeploymentItem `json:"apps"`              // the apps that change, in their order
-	Notes   []string         `json:"notes,omitempty"`   // what the operator should know, in the answer to a request
+	Notes   []string         `json:"notes,omitempty"`   // what the operator should know, in the response to a request
 }
 
 // DeploymentHeld is the State of a deployment that waits for its promotion.

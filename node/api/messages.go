@@ -7,7 +7,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// Status is the answer to "how is the cluster": the shape scripts read from status -json.
+// Status is the state of the cluster: the shape scripts read from status -json.
 type Status struct {
 	Cluster  string         `json:"cluster"`  // cluster identity; empty until the node belongs to one
 	Leader   string         `json:"leader"`   // node name of the leader, or ""

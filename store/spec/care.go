@@ -76,7 +76,7 @@ type Health struct {
 	GRPC bool `json:"grpc,omitempty"`
 	// Service is the name that a gRPC check asks about; empty for the whole server.
 	Service string `json:"service,omitempty"`
-	// Interval is the time between two checks, and Timeout the longest wait for an answer, in seconds.
+	// Interval is the time between two checks, and Timeout the longest wait for a response, in seconds.
 	Interval float64 `json:"interval_seconds,omitempty"`
 	Timeout  float64 `json:"timeout_seconds,omitempty"`
 	// Fall is the number of consecutive failures that make a worker unhealthy.

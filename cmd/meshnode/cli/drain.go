@@ -44,7 +44,7 @@ func declareYes(fs *flag.FlagSet) *bool {
 	return fs.Bool("yes", false, "do not ask, although apps or data exist only on that server")
 }
 
-// drained is the answer of drain -json.
+// drained is the result of drain -json.
 type drained struct {
 	Node    string `json:"node"`
 	Drained bool   `json:"drained"` // false after -undo

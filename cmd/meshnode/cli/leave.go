@@ -15,7 +15,8 @@ func leaveVerb() verb {
 		more: []string{
 			"The other servers stop sending connections here, open ones may finish, and the node ends.",
 			"It names pinned apps and shared files that only this server has, and asks on a terminal.",
-			"To come back, start the node again with -join.",
+			"To come back, start the node again with -join. systemd does that by itself: run",
+			"systemctl disable meshnode before, and systemctl stop meshnode afterwards.",
 		},
 		examples: []string{"meshnode leave"},
 		declare: func(fs *flag.FlagSet) action {
@@ -38,7 +39,7 @@ func leaveVerb() verb {
 	}
 }
 
-// left is the answer of leave -json.
+// left is the result of leave -json.
 type left struct {
 	Left    bool `json:"left"`    // this server has left
 	Stopped bool `json:"stopped"` // the node has ended

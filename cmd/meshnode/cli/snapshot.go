@@ -60,7 +60,7 @@ type snapshotFlags struct {
 	force, yes, shared bool
 }
 
-// inspected is the answer of snapshot inspect -json.
+// inspected is the result of snapshot inspect -json.
 type inspected struct {
 	File     string            `json:"file"`
 	Written  time.Time         `json:"written"` // the file's modification time

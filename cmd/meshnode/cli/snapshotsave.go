@@ -10,7 +10,7 @@ import (
 	"meshnode/store/fsm"
 )
 
-// saved is the answer of snapshot save -json.
+// saved is the result of snapshot save -json.
 type saved struct {
 	File    string   `json:"file"`
 	Cluster string   `json:"cluster"`
