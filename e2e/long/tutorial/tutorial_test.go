@@ -41,8 +41,9 @@ func readBlocks(t *testing.T, page string) (blocks []block) {
 func TestTutorial(t *testing.T) {
 	w := newWorld(t)
 	blocks := append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...)
-	var goBack block
-	for i, b := range blocks {
+	last := len(blocks) - 1
+	goBack := blocks[last] // if the copy of the database fails
+	for i, b := range blocks[:last] {
 		switch {
 		case strings.Contains(b.before, "Keep this terminal open"):
 			w.replaceLostPassword(b.before)
@@ -55,10 +56,10 @@ func TestTutorial(t *testing.T) {
 			w.replaceServers()
 		}
 		w.follow(b)
-		if strings.Contains(b.before, "so that you can begin again") {
-			goBack = b
-			w.follow(blocks[i-2])
+		if strings.Contains(b.before, "One error is expected") {
+			w.follow(goBack)
 			w.follow(blocks[i-1])
+			w.follow(b)
 		}
 	}
 	w.changeDatabasePassword()
