@@ -11,6 +11,7 @@ type baseline struct {
 	durations [stats.Buckets]float64
 	time      stats.Phases
 	ended     float64 // the requests that time is of
+	errors    float64 // 4xx and 5xx
 	steps     float64
 }
 
@@ -21,8 +22,11 @@ func (b *baseline) absorb(r *stats.Requests, memory float64) {
 		b.durations[i] = b.durations[i]*keep + float64(count)
 	}
 	b.ended = b.ended*keep + float64(r.Durations.CountFrom(0))
+	b.errors = b.errors*keep + countErrors(r)
 	b.time, b.steps = r.Time.Plus(b.time, keep), b.steps*keep+1
 }
+
+func countErrors(r *stats.Requests) float64 { return float64(r.Classes[3] + r.Failed()) }
 
 // count is the number of requests in the buckets from one up to, but without, another.
 func (b *baseline) count(from, to int) (n float64) {

@@ -208,9 +208,16 @@ func (d *Detector) compare(steps []stats.Requests) Verdict {
 	allHaveMoved := missing >= 0.9*before && before >= minSlowRequests && v.Share >= 0.75 && slow <= 2*missing
 	v.NeedsCause = d.usual.count(at-2, at+3) >= d.usual.total()/50
 	if v.Takes > stats.OverdueTime {
-		v.NeedsCause = !allHaveMoved
+		v.NeedsCause = !allHaveMoved && !d.wereGivenUp(&window, length, slow)
 	}
 	return v
+}
+
+// wereGivenUp reports whether the slow requests end with a timeout or a client that leaves. Long polls end with a response.
+func (d *Detector) wereGivenUp(window *stats.Requests, steps int, slow float64) bool {
+	ended := float64(countEndedHangs(window))
+	usualErrors := d.recent.errors / d.recent.steps * float64(steps)
+	return ended >= slow/2 && countErrors(window)-usualErrors >= 0.75*ended
 }
 
 // hasRecovered reports whether the newest steps have more quick requests in a row than chance explains. With few requests, the

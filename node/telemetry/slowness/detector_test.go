@@ -119,6 +119,35 @@ func TestRequestsThatNeverEndAreSlow(t *testing.T) {
 	}
 }
 
+// No cause is found for either. Only their ends tell them apart.
+func TestHalfOfTheRequestsHangOrBecomeLongPolls(t *testing.T) {
+	for status, want := range map[int]bool{499: true, 504: true, 200: false} {
+		s, slow := newSimulation(1), false
+		sendQuick := func(rate float64) {
+			s.send(rate, s.around(0.002))
+			for range 12 { // as bots do
+				s.counter.Count(404, 0, time.Millisecond, 0)
+			}
+		}
+		for range 18 {
+			sendQuick(6)
+			s.endStep()
+		}
+		for step := range 6 {
+			sendQuick(3)
+			for range 15 {
+				if s.counter.CountOverdue(); step > 0 {
+					s.counter.Count(status, 0, 8*time.Second, 0)
+				}
+			}
+			slow = s.endStep()
+		}
+		if slow != want {
+			t.Errorf("they end with %d: slow is %v", status, slow)
+		}
+	}
+}
+
 func TestDiagnose(t *testing.T) {
 	const ms = time.Millisecond
 	slow := Verdict{Share: 1, Takes: 200 * ms, Usual: 10 * ms, Now: stats.Phases{Worker: 0.2}, Was: stats.Phases{Worker: 0.01}}
