@@ -28,6 +28,8 @@ http.createServer(async (req, res) => {
     if (query.has('wait')) await sleep(Number(query.get('wait')));
     if (query.has('say')) console.log(query.get('say'));
     if (query.has('throw')) setImmediate(() => { throw new Error(query.get('throw')); });
+    if (query.has('drop')) return req.socket.destroy();
+    if (query.has('break')) return res.write('a part', () => setTimeout(() => res.destroy(), 20));
     if (query.has('grow')) global.kept = Buffer.alloc(200e6, 1);
     res.statusCode = Number(query.get('status') || 200);
   } catch {

@@ -120,3 +120,27 @@ func TestDashboardWantsItsKey(t *testing.T) {
 		}
 	}
 }
+
+// The clients come to a server without workers. Each of the others has one.
+func TestBrokenResponsesCountAsFailed(t *testing.T) {
+	lab.Beside(t)
+	c := startCluster(t, 3)
+	n, client := c.nodes[0], c.Client(false)
+	c.startShop(asSite("-on-node", "h2,h3")...)
+	lab.Eventually(t, 20*time.Second, func() error {
+		if status, body := get(t.Context(), client, n.URL(80, "/"), "shop.test"); status != http.StatusOK {
+			return fmt.Errorf("%d %s", status, body)
+		}
+		return nil
+	})
+	for range 10 {
+		get(t.Context(), client, n.URL(80, "/?break"), "shop.test")
+		if status, body := get(t.Context(), client, n.URL(80, "/?drop"), "shop.test"); status != http.StatusBadGateway {
+			t.Errorf("a request that each worker drops gets %d %s", status, body)
+		}
+	}
+	suite.AwaitOutput(t, n, "bad_response 20", "describe", "shop")
+	lab.Eventually(t, 10*time.Second, func() error {
+		return suite.AtLeast(sumMetric(readMetrics(t, n), `meshnode_app_requests_total{app="shop",status="5xx"}`), 20)
+	})
+}

@@ -22,6 +22,7 @@ type record struct {
 	stalled  bool // the client has held the response up
 	heldBack bool // the worker has held the body of the request up
 	noWorker bool // it has had to wait because the app had no worker at all
+	dropped  bool // a peer's worker has ended the connection without a response
 	overdue  bool // it was counted as that
 	counted  bool
 

@@ -45,7 +45,7 @@ func Causes() []Cause {
 		{"rate_limit", 429, ""},
 		{"headers_too_large", 431, ""},
 		{"client_gone", clientGone, ""},
-		{"bad_response", 502, ""},
+		{causeBadResponse, 502, ""},
 		{"workers_busy", 503, textBusy},
 		{"workers_busy", 503, textNoneFree},
 		{"connection_limit", 503, textConnections},
@@ -59,9 +59,10 @@ func Causes() []Cause {
 }
 
 const (
-	causeNoWorker = "no_worker"
-	causeFile     = "static_file"
-	causeOther    = "other"
+	causeBadResponse = "bad_response"
+	causeNoWorker    = "no_worker"
+	causeFile        = "static_file"
+	causeOther       = "other"
 )
 
 func causeOf(status int, text string) string {
@@ -117,16 +118,29 @@ func countExchange(x *exchange) {
 	if k.stalled {
 		download = now - answered
 	}
+	status := k.status
+	if k.cause == causeBadResponse { // also if it has begun well
+		status = 502
+	}
 	// The time of such a request is not the app's. An overdue one needs a duration all the same, or it would count as hanging for ever.
 	if k.given == 0 && k.cause != "" && now-k.begun < time.Millisecond || k.cause == causeNoWorker && !k.overdue {
-		counter.CountRefused(k.status)
+		counter.CountRefused(status)
 	} else {
-		counter.Count(k.status, max(given-k.begun, 0), answered-given-upload, upload+download)
+		counter.Count(status, max(given-k.begun, 0), answered-given-upload, upload+download)
 		countOverdue(x, answered+download)
 	}
 	if k.cause != "" {
 		counter.CountCause(k.cause)
 	}
+}
+
+// cutOff resets the client of a response that the worker has broken, so that it does not take it for complete. Only a short one counts as
+// failed: streams that have lasted are also cut by deploys.
+func cutOff(x *exchange) {
+	if x.c.s.now()-x.record.begun < stats.OverdueTime {
+		x.record.cause = causeBadResponse
+	}
+	x.c.sock.Close(true)
 }
 
 // countOverdue counts a request once, if it has taken too long at that time.

@@ -119,3 +119,6 @@ func field(h *http1.Head, name string) []byte {
 	}
 	return nil
 }
+
+// refusedAfterDrop is the value of fieldRefused if a worker was given the request, and closed the connection. Older versions ignore it.
+const refusedAfterDrop = "dropped"

@@ -35,7 +35,7 @@ func TestCountingOfConnectionsThatClose(t *testing.T) {
 	}
 	for paths, want := range map[string]string{
 		"/ /leave": "0,1,0,1,0", "/ /drop": "0,1,0,0,1", "/stream": "0,1,0,0,0", "/ /upgrade": "0,1,0,0,0",
-		"/head": "0,0,0,1,0", "/error": "0,0,0,0,1",
+		"/head": "0,0,0,1,0", "/error": "0,0,0,0,1", "/break": "0,0,0,0,1",
 	} {
 		out, err := exec.CommandContext(t.Context(), "node", "-e", `
 			const http = require('http'), counter = require('./preload/count.cjs');
@@ -49,6 +49,7 @@ func TestCountingOfConnectionsThatClose(t *testing.T) {
 				if (url === '/head') response.writeHead(200);
 				if (url === '/drop') setImmediate(() => socket.destroy());
 				else if (url === '/error') response.destroy(new Error('the source of a pipeline has failed'));
+				else if (url === '/break') response.write('a part', () => response.destroy());
 				else client.end();
 			}).on('upgrade', (request, socket) => setImmediate(() => { // as libraries for WebSockets do
 				new http.ServerResponse(request).assignSocket(socket);
@@ -69,7 +70,7 @@ func TestCountingOfHangs(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("needs Node.js")
 	}
-	for path, want := range map[string]string{"/head": "1 0, 0 1", "/handed-on": "0 0, 0 0"} {
+	for path, want := range map[string]string{"/head": "1 0, 0 1", "/stream": "1 0, 0 1", "/handed-on": "0 0, 0 0"} {
 		out, err := exec.CommandContext(t.Context(), "node", "-e", `
 			let seconds = 10;
 			process.hrtime = () => [seconds, 0];
@@ -83,13 +84,14 @@ func TestCountingOfHangs(t *testing.T) {
 			const server = http.createServer(({ url, socket }, response) => {
 				const end = (first) => process.stdout.write(first + ', ' + report(), () => process.exit());
 				if (url === '/handed-on') {
-					const child = require('child_process').spawn('node', ['-e', 'process.on("message", () => {})'], { stdio: [0, 1, 2, 'ipc'] });
+					const child = require('child_process').spawn('node', ['-e', 'process.on("message", () => {})'],
+						{ stdio: [0, 1, 2, 'ipc'] });
 					return child.send('socket', socket, () => end(report()));
 				}
 				response.writeHead(200);
 				const first = report();
-				response.write('a stream', () => socket.on('close', () => end(first)).destroy());
-			}).listen(0, '127.0.0.1', () => http.get({ ...server.address(), host: '127.0.0.1', path: process.argv[1] }).on('error', () => {}));
+				response.write('a stream', () => url === '/stream' ? end(first) : socket.on('close', () => end(first)).destroy());
+			}).listen(0, '127.0.0.1', () => http.get('http://127.0.0.1:' + server.address().port + process.argv[1]).on('error', () => {}));
 			`, path).CombinedOutput()
 		if err != nil || string(out) != want {
 			t.Errorf("%s: got %s, %v; want %s", path, out, err, want)

@@ -9,7 +9,7 @@ const buckets = 38; // as in balancer/stats
 const overdueTime = 4096; // ms, likewise
 const open = new Set(); // sockets
 const clientGone = 499;
-const dropped = 502; // the app has closed the connection without a response
+const dropped = 502; // the app has closed the connection without a whole response
 const classes = new Uint32Array(5);
 const durations = new Uint32Array(buckets);
 const total = { milliseconds: 0 }; // V8 changes a field in place, but allocates each new value of a variable
@@ -51,9 +51,12 @@ function onClose(hadError) {
   open.delete(this);
   if (!response) return;
   const s = this[state];
-  if (isStream(response)) count(response.statusCode);
-  else count(!response.errored && (hadError || this.readableEnded) ? clientGone : dropped);
-  if (!isStream(response) || s.overdue === s.since) time(s); // only a duration tells meshnode that a hang is over
+  const clientLeft = this.readableEnded || (hadError && !response.errored);
+  // A stream ends well if its client leaves, or if it has lasted.
+  const wasStream = isStream(response) && (clientLeft || now() - s.since > overdueTime);
+  if (wasStream) count(response.statusCode);
+  else count(clientLeft ? clientGone : dropped);
+  if (!wasStream || s.overdue === s.since) time(s); // only a duration tells meshnode that a hang is over
 }
 
 function onStart({ socket }) {
@@ -103,10 +106,16 @@ function findOverdue() {
     }
     const s = socket[state];
     const response = findResponse(socket);
-    if (!response || isStream(response) || looked - s.since <= overdueTime || s.overdue === s.since) continue;
-    s.overdue = s.since;
-    overdue++;
-    counted = true;
+    if (!response || looked - s.since <= overdueTime) continue;
+    if (s.overdue === s.since && isStream(response)) { // its hang is over
+      time(s);
+      s.since = looked;
+      counted = true;
+    } else if (s.overdue !== s.since && !isStream(response)) {
+      s.overdue = s.since;
+      overdue++;
+      counted = true;
+    }
   }
 }
 
