@@ -135,3 +135,17 @@ func TestCutOffServerLeavesNoFalseAlarm(t *testing.T) {
 		t.Errorf("want that h3 has lost contact, and no other server as failed:\n%s", out)
 	}
 }
+
+func TestCrashesShowNoSecret(t *testing.T) {
+	lab.Beside(t)
+	n, secret := startCluster(t, 1).nodes[0], strings.Repeat("token", 60)
+	dir := fixture.WriteFiles(t, map[string]string{"server.js": "throw new Error('rejected ' + process.env.TOKEN)",
+		"meshnode.yaml": "apps: [{ name: shop, script: server.js, instances: 1, secret_env: { TOKEN: " + secret + " } }]"})
+	n.Run("start", filepath.Join(dir, "meshnode.yaml"))
+	for _, command := range [][]string{{"events"}, {"status"}, {"describe", "shop"}} {
+		suite.AwaitOutput(t, n, "rejected (secret)", command[0], command[1:]...)
+		if out := n.Must(command[0], append(command[1:], "-json")...).Out; strings.Contains(out, secret[:20]) {
+			t.Errorf("%s shows the secret:\n%s", command[0], out)
+		}
+	}
+}

@@ -9,10 +9,12 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/cluster/join"
 	"meshnode/node/control/events"
 	"meshnode/node/control/monitor"
 	"meshnode/node/control/notify"
 	"meshnode/node/supervisor"
+	"meshnode/store/spec"
 )
 
 // Insights are the parts that tell how the cluster is doing and what has happened. Events come before Control exists.
@@ -21,23 +23,32 @@ type Insights struct {
 	Monitor *monitor.Monitor // this and Watcher are set by New
 	Watcher *notify.Watcher
 	exits   Exits
-	node    string
+	cluster *cluster.View
+	keys    *join.Keyring
 }
 
 // NewInsights reads the events of a file.
-func NewInsights(file string, view *cluster.View, log hclog.Logger) *Insights {
-	return &Insights{Events: events.NewRecorder(file, view, log.Named("events")), node: view.Node}
+func NewInsights(file string, view *cluster.View, keys *join.Keyring, log hclog.Logger) *Insights {
+	return &Insights{Events: events.NewRecorder(file, view, log.Named("events")), cluster: view, keys: keys}
 }
 
 // AddExit takes the end of a worker. It does not block.
 func (i *Insights) AddExit(x supervisor.Exit) {
+	x.Reason = i.hideSecrets(i.cluster.State().Apps.Named(x.App), x.Reason)
 	i.exits.Add(x)
-	i.Events.Record(events.DescribeExit(x, i.node))
+	i.Events.Record(events.DescribeExit(x, i.cluster.Node))
+}
+
+// hideSecrets prepares an app's output for events, findings and refusals, which other servers store.
+func (i *Insights) hideSecrets(app spec.App, text string) string {
+	secrets, _ := i.keys.Secrets(app) // one that cannot be opened has reached no worker
+	return notify.HideSecrets(text, secrets)
 }
 
 // AddStandby takes a change of whether a worker serves. It does not block.
 func (i *Insights) AddStandby(w supervisor.Worker, reason string) {
-	i.Events.Record(events.DescribeStandby(w, reason, i.node))
+	reason = i.hideSecrets(i.cluster.State().Apps.Named(w.App), reason)
+	i.Events.Record(events.DescribeStandby(w, reason, i.cluster.Node))
 }
 
 func (i *Insights) connect(b base, all *overview) {

@@ -123,6 +123,12 @@ func (c *local) progress(app spec.App, slots []supervisor.Status) api.NodeProgre
 		return api.NodeProgress{Node: c.cluster.Node, Release: app.Release, State: api.StateWorking, Want: want}
 	}
 	p := progressOf(app, slots, want)
+	if p.Error != "" {
+		p.Error = c.o.Insights.hideSecrets(app, p.Error)
+		for i, line := range p.Tail {
+			p.Tail[i] = c.o.Insights.hideSecrets(app, line)
+		}
+	}
 	if p.Node = c.cluster.Node; app.Step.State == spec.Failed && want > 0 {
 		p.State, p.Error = api.StateFailed, app.Step.Why
 	}

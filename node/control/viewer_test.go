@@ -64,8 +64,8 @@ func startPeer(b *testing.B, node string) *api.Client {
 
 func listEvents(count int) (all []api.Event) {
 	for i := range count {
-		all = append(all, api.Event{ID: fmt.Sprint(i), Time: time.Unix(int64(i), 0), Kind: fmt.Sprint("kind", i%5), App: fmt.Sprint("app", i%4),
-			Text: "app0/1 on web-1 was replaced: it uses 210 MiB"})
+		all = append(all, api.Event{ID: fmt.Sprint(i), Time: time.Unix(int64(i), 0), Kind: fmt.Sprint("kind", i%5),
+			App: fmt.Sprint("app", i%4), Text: "app0/1 on web-1 was replaced: it uses 210 MiB"})
 	}
 	return all
 }

@@ -68,12 +68,15 @@ func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
 	var releases []string
 	why := ""
 	for _, item := range d.Items {
-		if e.App = cmp.Or(e.App, item.App); item.Release != 0 && len(releases) < 5 {
+		if e.App = cmp.Or(e.App, item.App); item.Release != 0 {
 			releases = append(releases, fmt.Sprintf("%s runs release %d", item.App, item.Release))
 		}
 		if f := item.Failure; item.State == spec.Failed || why == "" && f.Why != "" {
 			why = ": " + item.App + strings.TrimSuffix(" on "+f.Node, " on ") + ": " + f.Why
 		}
+	}
+	if len(releases) > 5 {
+		releases = append(releases[:5], fmt.Sprintf("and %d more", len(releases)-5))
 	}
 	switch e.Text = fmt.Sprintf("the %s of %s ", verb, e.App); state {
 	case spec.Running:

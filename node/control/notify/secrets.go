@@ -19,18 +19,14 @@ const (
 
 var passwordInURL = regexp.MustCompile(`(://[^\s/:@]*:)[^\s/]+@`)
 
-// hideSecrets prepares a finding for a webhook outside the cluster. It may quote the beginning of one line that an app has printed.
-func hideSecrets(text string, variables []string) string {
+// HideSecrets masks the values of variables, and passwords in URLs. The text may quote the beginning of a line that an app has printed.
+func HideSecrets(text string, variables []string) string {
 	var values []string
 	for _, variable := range variables {
 		_, value, _ := strings.Cut(variable, "=")
 		for line := range strings.Lines(value) {
-			line = strings.TrimSpace(line)
-			if len(line) >= minSecret {
+			if line = strings.TrimSpace(line); len(line) >= minSecret {
 				values = append(values, line)
-			}
-			if prefix := findLongestPrefix(text, line); len(prefix) >= minPrefix {
-				values = append(values, prefix)
 			}
 		}
 	}
@@ -38,7 +34,13 @@ func hideSecrets(text string, variables []string) string {
 	for _, value := range values {
 		text = strings.ReplaceAll(text, value, spec.Masked)
 	}
-	return passwordInURL.ReplaceAllString(text, "${1}"+spec.Masked+"@")
+	text = passwordInURL.ReplaceAllString(text, "${1}"+spec.Masked+"@")
+	for _, value := range values { // last, because another URL may begin alike
+		if prefix := findLongestPrefix(text, value); len(prefix) >= minPrefix {
+			text = strings.ReplaceAll(text, prefix, spec.Masked)
+		}
+	}
+	return text
 }
 
 // findLongestPrefix returns the longest beginning of a secret that a text contains.

@@ -113,7 +113,7 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 	}
 	for i, f := range status.Warnings {
 		secrets, _ := w.o.AppSecrets(w.o.Cluster.State().Apps.Named(f.App)) // one that cannot be opened has reached no worker
-		status.Warnings[i].What = hideSecrets(f.What, secrets)
+		status.Warnings[i].What = HideSecrets(f.What, secrets)
 	}
 	w.mu.Lock()
 	unsure := first && (!w.wasFirst || w.findings.isBusy() || w.findings.hasUntold(status))
