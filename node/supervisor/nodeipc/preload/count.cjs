@@ -10,9 +10,9 @@ const overdueTime = 4096; // ms, likewise
 const open = new Set(); // sockets
 const clientGone = 499;
 const dropped = 502; // the app has closed the connection without a whole response
-const classes = new Uint32Array(5);
-const durations = new Uint32Array(buckets);
-const total = { milliseconds: 0 }; // V8 changes a field in place, but allocates each new value of a variable
+const classes = new Int32Array(5);
+const durations = new Int32Array(buckets);
+const milliseconds = new Float64Array(1); // V8 would allocate each new value of a variable
 let overdue = 0;
 let counted = false;
 let looked = 0; // when overdue requests were last looked for
@@ -43,7 +43,7 @@ function time(s) {
   const units = Math.min(spent * 8, 0x7fffffff) | 0;
   const shift = 30 - Math.clz32(units);
   durations[units < 2 ? 0 : Math.min(2 * shift + ((units >> shift) & 1) + 1, buckets - 1)]++;
-  total.milliseconds += spent;
+  milliseconds[0] += spent;
 }
 
 function onClose(hadError) {
@@ -74,7 +74,7 @@ function onStart({ socket }) {
 function onFinish({ response, socket }) {
   const s = socket[state];
   if (s === undefined || s.check) return;
-  count(response.statusCode | 0);
+  count(Reflect.get(response, 'statusCode') | 0); // Express changes each response's prototype, which makes a plain read slower
   time(s);
   if (s.pending > 0) s.pending--;
 }
@@ -123,10 +123,10 @@ function findOverdue() {
 function take() {
   if (open.size > 0 && now() - looked > 1000) findOverdue();
   if (!counted) return undefined;
-  const requests = { classes: [...classes], durations: [...durations], overdue, time: { worker: total.milliseconds / 1000 } };
+  const requests = { classes: [...classes], durations: [...durations], overdue, time: { worker: milliseconds[0] / 1000 } };
   classes.fill(0);
   durations.fill(0);
-  total.milliseconds = 0;
+  milliseconds[0] = 0;
   overdue = 0;
   counted = false;
   return requests;
