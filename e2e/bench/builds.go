@@ -21,8 +21,8 @@ import (
 
 const (
 	builds      = "two builds"
-	buildStarts = 6 // of both clusters
-	buildTurns  = 3 // after each start, for each protocol
+	buildStarts = 10 // of both clusters
+	buildTurns  = 2  // after each start, for each protocol
 )
 
 // runBuilds compares the CPU time for a request with that of an earlier build. Both clusters are under load at the same
@@ -57,7 +57,8 @@ func meanIncrease(before, now []float64) (percent, standardError float64) {
 	return 100 * math.Expm1(sum/n), 100 * math.Sqrt((squares-sum*sum/n)/(n-1)/n)
 }
 
-// takeTurns starts a cluster of each build, and appends the cost of each turn to its figure.
+// takeTurns starts a cluster of each build, and appends the mean cost of its turns to each figure. The turns of one start share
+// its luck, so the error would look too small if each counted alone.
 func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64) (err error) {
 	bins, figures := [2]string{j.Before, j.Bin}, [2]string{"_before_us", "_us"}
 	var fronts [2]front.Front
@@ -86,6 +87,7 @@ func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64
 	}
 	settled()
 	for protocol, turn := range map[string]func(context.Context, string, []int) (float64, error){"http1": turnOfHTTP1, "http2": turnOfHTTP2} {
+		var mean [2]float64
 		for range buildTurns {
 			var both sync.WaitGroup
 			var cost [2]float64
@@ -97,9 +99,10 @@ func takeTurns(ctx context.Context, j job, start int, costs map[string][]float64
 			if both.Wait(); errors.Join(errs[:]...) != nil {
 				return errors.Join(errs[:]...)
 			}
-			for k, figure := range figures {
-				costs[protocol+figure] = append(costs[protocol+figure], cost[k])
-			}
+			mean[0], mean[1] = mean[0]+cost[0]/buildTurns, mean[1]+cost[1]/buildTurns
+		}
+		for k, figure := range figures {
+			costs[protocol+figure] = append(costs[protocol+figure], mean[k])
 		}
 	}
 	return nil
@@ -125,7 +128,7 @@ func turnOfHTTP1(ctx context.Context, url string, nodes []int) (float64, error) 
 }
 
 func turnOfHTTP2(ctx context.Context, url string, nodes []int) (float64, error) {
-	const requests = 40000 // the kernel counts CPU time in steps of 10 ms
+	const requests = 30000
 	before := contender.CPU(nodes)
 	out, err := exec.CommandContext(ctx, "h2load", "-c16", "-m8", fmt.Sprint("-n", requests), url).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), fmt.Sprintf(" %d succeeded", requests)) {

@@ -10,10 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// tick is the unit of processor time in /proc.
-const tick = 10 * time.Millisecond
+	"golang.org/x/sys/unix"
+)
 
 // stat are the fields of /proc/<pid>/stat behind the command's name; the first one is the state.
 func stat(pid int) ([]string, error) {
@@ -32,13 +31,11 @@ func stat(pid int) ([]string, error) {
 func CPU(pids []int) time.Duration {
 	var sum time.Duration
 	for _, pid := range pids {
-		f, err := stat(pid)
-		if err != nil {
-			continue
+		// This is the clock of clock_getcpuclockid(3). The times in /proc come in steps of 10 ms.
+		var used unix.Timespec
+		if pid > 0 && unix.ClockGettime(int32(^pid<<3|2), &used) == nil {
+			sum += time.Duration(used.Nano())
 		}
-		user, _ := strconv.Atoi(f[11])
-		system, _ := strconv.Atoi(f[12])
-		sum += time.Duration(user+system) * tick
 	}
 	return sum
 }
