@@ -111,7 +111,7 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 // A server that is cut off sees the others fail, and cannot reach the webhook.
 func TestCutOffServerLeavesNoFalseAlarm(t *testing.T) {
 	if !suite.Full() {
-		t.Skip("takes two minutes: make test-monitoring")
+		t.Skip("takes a minute: make test-monitoring")
 	}
 	lab.Beside(t)
 	c := startCluster(t, 3)

@@ -111,7 +111,7 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 	if w.target = target; first {
 		status = w.o.Look(ctx)
 	}
-	for i, f := range status.Warnings {
+	for i, f := range status.Warnings { // a server of an older release does not hide its apps' secrets
 		secrets, _ := w.o.AppSecrets(w.o.Cluster.State().Apps.Named(f.App)) // one that cannot be opened has reached no worker
 		status.Warnings[i].What = HideSecrets(f.What, secrets)
 	}

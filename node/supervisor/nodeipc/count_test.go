@@ -5,13 +5,20 @@ import (
 	"testing"
 )
 
-// Whatever could wake a worker is an async resource. The script lists those that the counting has made, while one request has ended and
-// another one hangs, and then what is left to report.
-func TestCountingDoesNotWakeAnIdleWorker(t *testing.T) {
+// runScript returns what Node.js prints when it runs a script.
+func runScript(t *testing.T, script string, args ...string) (string, error) {
+	t.Helper()
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("needs Node.js")
 	}
-	out, err := exec.CommandContext(t.Context(), "node", "-e", `
+	out, err := exec.CommandContext(t.Context(), "node", append([]string{"-e", script}, args...)...).CombinedOutput()
+	return string(out), err
+}
+
+// Whatever could wake a worker is an async resource. The script lists those that the counting has made, while one request has ended and
+// another one hangs, and then what is left to report.
+func TestCountingDoesNotWakeAnIdleWorker(t *testing.T) {
+	out, err := runScript(t, `
 		const http = require('http'), made = [];
 		require('async_hooks').createHook({ init: (id, type) => new Error().stack.includes('count.cjs') && made.push(type) }).enable();
 		const counter = require('./preload/count.cjs');
@@ -22,22 +29,19 @@ func TestCountingDoesNotWakeAnIdleWorker(t *testing.T) {
 		}).listen(0, '127.0.0.1', () => {
 			const url = 'http://127.0.0.1:' + server.address().port;
 			http.get(url, (response) => response.resume().on('end', () => http.get(url + '/hang')));
-		});`).Output()
-	if want := "[[0,1,0,0,0],null,[]]"; err != nil || string(out) != want {
+		});`)
+	if want := "[[0,1,0,0,0],null,[]]"; err != nil || out != want {
 		t.Errorf("got %s, %v; want %s", out, err, want)
 	}
 }
 
 // Each case sends raw requests on one connection, and prints the counts of 1xx to 5xx when the server's side of it has closed.
 func TestCountingOfConnectionsThatClose(t *testing.T) {
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip("needs Node.js")
-	}
 	for paths, want := range map[string]string{
 		"/ /leave": "0,1,0,1,0", "/ /drop": "0,1,0,0,1", "/stream": "0,1,0,0,0", "/ /upgrade": "0,1,0,0,0",
 		"/head": "0,0,0,1,0", "/error": "0,0,0,0,1", "/break": "0,0,0,0,1",
 	} {
-		out, err := exec.CommandContext(t.Context(), "node", "-e", `
+		out, err := runScript(t, `
 			const http = require('http'), counter = require('./preload/count.cjs');
 			counter.begin();
 			let client;
@@ -58,8 +62,8 @@ func TestCountingOfConnectionsThatClose(t *testing.T) {
 				client = require('net').connect(server.address().port, '127.0.0.1').on('error', () => {}).resume();
 				client.write(process.argv[1].split(' ').map((path) => 'GET ' + path + ' HTTP/1.1\r\nHost: a\r\n' +
 					(path === '/upgrade' ? 'Connection: upgrade\r\nUpgrade: x\r\n' : '') + '\r\n').join(''));
-			});`, paths).CombinedOutput()
-		if err != nil || string(out) != want {
+			});`, paths)
+		if err != nil || out != want {
 			t.Errorf("%s: got %s, %v; want %s", paths, out, err, want)
 		}
 	}
@@ -67,11 +71,8 @@ func TestCountingOfConnectionsThatClose(t *testing.T) {
 
 // The script moves the clock on by 5 s after each step, and prints the overdue requests and the durations that are reported then.
 func TestCountingOfHangs(t *testing.T) {
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip("needs Node.js")
-	}
 	for path, want := range map[string]string{"/head": "1 0, 0 1", "/stream": "1 0, 0 1", "/handed-on": "0 0, 0 0"} {
-		out, err := exec.CommandContext(t.Context(), "node", "-e", `
+		out, err := runScript(t, `
 			let seconds = 10;
 			process.hrtime = () => [seconds, 0];
 			const http = require('http'), counter = require('./preload/count.cjs');
@@ -92,8 +93,8 @@ func TestCountingOfHangs(t *testing.T) {
 				const first = report();
 				response.write('a stream', () => url === '/stream' ? end(first) : socket.on('close', () => end(first)).destroy());
 			}).listen(0, '127.0.0.1', () => http.get('http://127.0.0.1:' + server.address().port + process.argv[1]).on('error', () => {}));
-			`, path).CombinedOutput()
-		if err != nil || string(out) != want {
+			`, path)
+		if err != nil || out != want {
 			t.Errorf("%s: got %s, %v; want %s", path, out, err, want)
 		}
 	}
