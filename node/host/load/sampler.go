@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/node/config/clock"
+	"meshnode/node/host/procfs"
 )
 
 const (
@@ -31,8 +32,9 @@ type Usage struct {
 
 // Sampler keeps the last figures.
 type Sampler struct {
-	root string // "/proc" outside tests
-	pids func() []int
+	root   string // "/proc" outside tests
+	pids   func() []int
+	buffer []byte // only sample uses it
 
 	mu    sync.Mutex
 	busy  float64
@@ -105,14 +107,16 @@ func (s *Sampler) sample(now time.Time) {
 	s.procs = next
 }
 
+// read returns a file below the root. The next call overwrites it.
+func (s *Sampler) read(name string) []byte {
+	s.buffer = procfs.AppendFile(s.buffer[:0], filepath.Join(s.root, name))
+	return s.buffer
+}
+
 // cpu reads the first line of /proc/stat: jiffies by kind, of which idle and iowait are not busy.
 func (s *Sampler) cpu() (c cpuTime) {
-	raw, err := os.ReadFile(filepath.Join(s.root, "stat"))
-	if err != nil {
-		return c
-	}
-	line, _, _ := strings.Cut(string(raw), "\n")
-	for i, f := range strings.Fields(line) {
+	line, _, _ := bytes.Cut(s.read("stat"), []byte("\n"))
+	for i, f := range strings.Fields(string(line)) {
 		n, err := strconv.ParseUint(f, 10, 64)
 		if err != nil || i > 8 { // guest time is in user time already
 			continue
@@ -126,10 +130,7 @@ func (s *Sampler) cpu() (c cpuTime) {
 }
 
 func (s *Sampler) process(pid int, last process, now time.Time) process {
-	raw, err := os.ReadFile(filepath.Join(s.root, strconv.Itoa(pid), "stat"))
-	if err != nil {
-		return process{}
-	}
+	raw := s.read(strconv.Itoa(pid) + "/stat")
 	// The name, in brackets, may hold anything; the fields are counted after it.
 	f := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:])
 	if len(f) < 22 {

@@ -2,7 +2,6 @@ package procfs
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"slices"
 	"strconv"
@@ -90,22 +89,8 @@ func processIDs() (pids []int) {
 }
 
 // appendEnviron appends the environment of a process. It appends nothing if the process has ended or belongs to another user.
-// The end of each worker reads all processes, so this avoids the allocations and extra system calls of os.ReadFile.
 func appendEnviron(b []byte, pid int) []byte {
-	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/environ", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return b
-	}
-	defer unix.Close(fd)
-	for {
-		b = slices.Grow(b, 4<<10)
-		n, err := unix.Read(fd, b[len(b):cap(b)])
-		if n > 0 {
-			b = b[:len(b)+n]
-		} else if !errors.Is(err, unix.EINTR) {
-			return b
-		}
-	}
+	return AppendFile(b, "/proc/"+strconv.Itoa(pid)+"/environ")
 }
 
 // RunOf is the mark of a process, empty if it has none.
