@@ -21,6 +21,7 @@ const (
 	heartbeat = linkDead / 2
 	// restBeat is the same for a peer that rests: see Mesh.Rest.
 	restBeat = 500 * time.Millisecond
+	rareBeat = 5 * time.Second
 	// pushGap is how soon after the last record the next is pushed. What comes sooner waits, and only the newest of it is sent.
 	pushGap = 10 * time.Millisecond
 	// feedWriteLimit is how long a peer may not take a record before its stream is closed.
@@ -44,17 +45,17 @@ type feeds struct {
 
 // reporting is where this node's own records are made.
 type reporting struct {
-	mu   sync.Mutex // orders them
-	last Load
-	each beat // for peers that want each record
-	rest beat // for those that rest
+	mu    sync.Mutex // orders them
+	last  Load
+	beats [3]beat // by pace
 }
 
 // beat tells open streams of the moments at which a record is due: when there is a new one, and else as a heartbeat. They are the same for all, so that a
 // process with many peers is woken once for all of them. It rests while there is no stream.
 type beat struct {
-	every time.Duration
-	used  signal // there is a stream
+	every   time.Duration
+	aligned bool         // with the clock, and so with the other timers of an idle node
+	used    signal[bool] // there is a stream
 
 	mu    sync.Mutex
 	users int
@@ -103,8 +104,8 @@ func (b *beat) now() {
 }
 
 func (b *beat) interval() time.Duration {
-	if b.every == restBeat {
-		return untilTick(restBeat)
+	if b.aligned {
+		return untilTick(b.every)
 	}
 	return b.every
 }
@@ -153,12 +154,12 @@ func serveFeeds(ctx context.Context, l net.Listener, f *feeds) {
 // push writes the hello with the latest record, and then each that is due, until the peer is gone.
 func (f *feeds) push(ctx context.Context, c net.Conn) {
 	var heard sync.WaitGroup
-	said := make(chan byte, 1)
+	said := make(chan pace, 1)
 	wantsDeltas := make(chan struct{}, 1)
 	heard.Go(func() { hear(c, said, wantsDeltas) })
 	defer heard.Wait()
 	defer func() { _ = c.Close() }()
-	beat := f.follow(nil, sayEach)
+	beat := f.follow(nil, paceEach)
 	defer func() { beat.leave() }()
 	frames := appendHello(nil, originOf(f.facts.self))
 	deltas := false
@@ -182,8 +183,8 @@ func (f *feeds) push(ctx context.Context, c net.Conn) {
 		case <-due:
 		case <-wantsDeltas:
 			deltas = true
-		case word := <-said:
-			beat = f.follow(beat, word)
+		case wanted := <-said:
+			beat = f.follow(beat, wanted)
 		case <-ctx.Done():
 			return
 		}
@@ -191,11 +192,8 @@ func (f *feeds) push(ctx context.Context, c net.Conn) {
 }
 
 // follow moves a stream to the beat that its peer asks for.
-func (f *feeds) follow(was *beat, word byte) *beat {
-	is := &f.to.each
-	if word == sayRest {
-		is = &f.to.rest
-	}
+func (f *feeds) follow(was *beat, wanted pace) *beat {
+	is := &f.to.beats[wanted]
 	if is == was {
 		return is
 	}
@@ -203,14 +201,14 @@ func (f *feeds) follow(was *beat, word byte) *beat {
 	if was != nil {
 		was.leave()
 	}
-	if word == sayEach && f.asked != nil {
+	if wanted == paceEach && f.asked != nil {
 		f.asked()
 	}
 	return is
 }
 
 // hear passes on how closely a peer wants to follow, until its stream ends.
-func hear(c net.Conn, said chan byte, wantsDeltas chan<- struct{}) {
+func hear(c net.Conn, said chan pace, wantsDeltas chan<- struct{}) {
 	var words [64]byte
 	for {
 		n, err := c.Read(words[:])
@@ -218,12 +216,12 @@ func hear(c net.Conn, said chan byte, wantsDeltas chan<- struct{}) {
 			wantsDeltas <- struct{}{}
 			wantsDeltas = nil
 		}
-		if i := bytes.LastIndexAny(words[:n], string([]byte{sayEach, sayRest})); i >= 0 {
+		if i := bytes.LastIndexAny(words[:n], string([]byte{sayEach, sayRest, sayRarely})); i >= 0 {
 			select {
 			case <-said: // the last one counts
 			default:
 			}
-			said <- words[i]
+			said <- [...]pace{sayEach: paceEach, sayRest: paceRest, sayRarely: paceRare}[words[i]]
 		}
 		if err != nil {
 			return

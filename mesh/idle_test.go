@@ -3,6 +3,7 @@ package mesh_test
 import (
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -23,11 +24,16 @@ func (c countedPackets) WriteTo(b []byte, to net.Addr) (int, error) {
 }
 
 // idleCluster returns nodes that have rested for a while, and a counter of their gossip packets.
-func (w *world) idleCluster(n int) ([]*peer, *atomic.Int64) {
+func (w *world) idleCluster(n int, change ...func(*mesh.Options)) ([]*peer, *atomic.Int64) {
 	w.t.Helper()
 	peers, sent := make([]*peer, n), new(atomic.Int64)
 	for i := range peers {
-		peers[i] = w.start(node(i), func(o *mesh.Options) { o.Packets = countedPackets{o.Packets, sent} })
+		peers[i] = w.start(node(i), func(o *mesh.Options) {
+			o.Packets = countedPackets{o.Packets, sent}
+			for _, f := range change {
+				f(o)
+			}
+		})
 		if peers[i].Report(mesh.Load{AppliedIndex: 1}); i > 0 {
 			w.join(peers[i], peers[0])
 		}
@@ -60,21 +66,95 @@ func TestIdleMeshSendsFewPackets(t *testing.T) {
 
 // With traffic at any one node, a failure is known as soon as if all had traffic. Without any, it takes the silence of a stream longer.
 func TestFailureInAnIdleMesh(t *testing.T) {
-	for name, limit := range map[string]time.Duration{"traffic": 3500 * time.Millisecond, "idle": 4800 * time.Millisecond} {
+	for name, c := range map[string]struct {
+		nodes   int
+		traffic bool
+		limit   time.Duration
+	}{
+		"small, traffic": {5, true, 3500 * time.Millisecond}, "small, idle": {5, false, 4800 * time.Millisecond},
+		"large, traffic": {6, true, 3500 * time.Millisecond}, "large, idle": {6, false, 3500 * time.Millisecond},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
-				peers, _ := w.idleCluster(6)
-				peers[0].Rest(name == "idle")
+				peers, _ := w.idleCluster(c.nodes)
+				peers[0].Rest(!c.traffic)
 				<-time.After(time.Second)
-				peers[5].host.Stop()
-				took := w.eventually(limit, "all see n5 as failed", func() bool {
-					return !slices.ContainsFunc(peers[:5], func(p *peer) bool { return p.status("n5") != mesh.Failed })
+				last := c.nodes - 1
+				peers[last].host.Stop()
+				took := w.eventually(c.limit, "all see the last one as failed", func() bool {
+					return !slices.ContainsFunc(peers[:last], func(p *peer) bool { return p.count(mesh.Failed) != 1 })
 				})
 				t.Logf("after %s", took)
 			})
 		})
 	}
+}
+
+// The pauses depend on how memberlist calls its delegates, with and without encryption.
+func TestLoopsOfAnIdleMeshWait(t *testing.T) {
+	for name, key := range map[string][]byte{"encrypted": make([]byte, 32), "plain": nil} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var mu sync.Mutex
+				paused := make(map[string]time.Duration)
+				peers, _ := newWorld(t, meshtest.Options{Delay: time.Millisecond}).idleCluster(3, func(o *mesh.Options) {
+					o.Key, o.OnPause = key, func(task string, d time.Duration) {
+						mu.Lock()
+						defer mu.Unlock()
+						paused[task] += d
+					}
+				})
+				<-time.After(10 * time.Minute)
+				mu.Lock()
+				for _, task := range []string{"probeNode", "gossip", "pushPullNode"} {
+					if share := paused[task].Minutes() / 10 / 3; share < 0.7 {
+						t.Errorf("%s waits for %.0f %% of the time", task, 100*share)
+					}
+				}
+				mu.Unlock()
+				<-time.After(10 * time.Millisecond) // the gossip loop has just begun to wait
+				begun := time.Now()
+				if err := peers[0].Leave(t.Context()); err != nil || time.Since(begun) > 450*time.Millisecond {
+					t.Errorf("leaving took %s: %v", time.Since(begun), err)
+				}
+			})
+		})
+	}
+}
+
+// In a large cluster only a node with open connections needs its streams to find a failure.
+func TestStreamsOfALargeIdleMesh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
+		peers, _ := w.idleCluster(6)
+		<-time.After(time.Minute) // gossip has stopped repeating records
+		reader, sender := peers[0], peers[1]
+		count := func() int {
+			before := len(reader.heard("n1"))
+			for i := range 100 {
+				sender.Report(mesh.Load{AppliedIndex: 1, ForwardedIn: uint64(i)})
+				<-time.After(100 * time.Millisecond)
+			}
+			return len(reader.heard("n1")) - before
+		}
+		if n := count(); n != 2 {
+			t.Errorf("an idle node heard %d records in 10 s", n)
+		}
+		reader.Report(mesh.Load{AppliedIndex: 1, Connections: 1})
+		reader.Rest(true)
+		if n := count(); n < 19 || n > 21 {
+			t.Errorf("a node with an open connection heard %d records in 10 s", n)
+		}
+		reader.Report(mesh.Load{AppliedIndex: 1})
+		reader.Rest(true)
+		<-time.After(time.Second)
+		sender.Report(mesh.Load{AppliedIndex: 2})
+		w.eventually(3*time.Millisecond, "a change arrives", func() bool { return reader.Loads()["n1"].AppliedIndex == 2 })
+		if up, _ := reader.linked("n1"); len(up) != 1 {
+			t.Errorf("OnLink: %v", up)
+		}
+	})
 }
 
 // Of 20 nodes, some have no stream from a peer.

@@ -69,9 +69,9 @@ func (k *keeper) run(ctx context.Context) {
 	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
 	for wasIdle := false; ; {
-		rests, restChanged := k.mesh.rests.get()
-		followed, followersChanged := k.mesh.report.each.used.get()
-		idle := rests && !followed && k.allLinksStream()
+		wanted, restChanged := k.mesh.pace.get()
+		followed, followersChanged := k.mesh.report.beats[paceEach].used.get()
+		idle := wanted != paceEach && !followed && k.allLinksStream()
 		if k.mesh.idle.set(idle); wasIdle && !idle {
 			timer.Reset(tickInterval)
 		}

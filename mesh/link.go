@@ -16,8 +16,6 @@ import (
 const (
 	// linkDead is the silence after which a stream counts as dead: three records missed.
 	linkDead = 150 * time.Millisecond
-	// restDead is the same where this node rests: two records missed.
-	restDead = 2*restBeat + restBeat/2
 	// linkCut is the silence after which a peer is unreachable if its kernel has not confirmed what was sent to it when the silence began. That
 	// needs two losses in a row on a way of 50 ms; a process that is held up is not taken for a way that is cut.
 	linkCut = 500 * time.Millisecond
@@ -49,7 +47,7 @@ type link struct {
 	meter      *meter
 	log        hclog.Logger
 	cancel     context.CancelFunc
-	rests      *signal
+	pace       *signal[pace]
 }
 
 // run dials and follows until ctx ends.
@@ -100,17 +98,17 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 		}
 	}()
 	say(c, sayDeltas)
-	rests, changed := l.rests.get()
-	if rests {
-		p.rest(c, rests)
+	wanted, changed := l.pace.get()
+	if wanted != paceEach {
+		p.setPace(c, wanted)
 	}
 	for {
 		select {
 		case <-ended:
 			return alive
 		case <-changed:
-			rests, changed = l.rests.get()
-			p.rest(c, rests)
+			wanted, changed = l.pace.get()
+			p.setPace(c, wanted)
 		case <-p.silence.C:
 			switch p.silent() {
 			case silenceBegins:
@@ -140,36 +138,30 @@ type pulse struct {
 	alive bool       // a record has come
 	up    bool
 	long  bool      // it has been down for long enough to ask whether the way is cut
-	rests bool      // this node does
+	pace  pace      // that was asked for
 	last  uint32    // the number of the last record
 	due   time.Time // of the next one: later it is silence
 }
 
-// rest tells the peer how closely it is followed. What it sends when the rest ends takes a round trip, which may be longer than a peer may be silent else.
-func (p *pulse) rest(c net.Conn, rests bool) {
-	word, next := byte(sayEach), linkCut
-	if rests {
-		word, next = sayRest, restDead
-	}
+// setPace tells the peer how closely it is followed. Its response takes a round trip, which may be longer than linkDead.
+func (p *pulse) setPace(c net.Conn, wanted pace) {
+	next := max(linkCut, wanted.silenceLimit())
 	p.mu.Lock()
-	p.rests = rests
+	p.pace = wanted
 	if p.up {
 		p.due = time.Now().Add(next)
 		p.silence.Reset(next)
 	}
 	p.mu.Unlock()
-	say(c, word)
+	say(c, wanted.words()...)
 }
 
 // record takes in one record. The same record again is a heartbeat only.
 func (p *pulse) record(l Load, from int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now, next := time.Now(), linkDead
-	if p.rests {
-		next = restDead
-	}
-	if due := now.Add(next); due.After(p.due) {
+	now := time.Now()
+	if due := now.Add(p.pace.silenceLimit()); due.After(p.due) {
 		p.due = due
 	}
 	p.silence.Reset(p.due.Sub(now))
@@ -222,9 +214,9 @@ type named interface {
 }
 
 // say sends a word to the peer, which its kernel confirms.
-func say(c net.Conn, word byte) {
+func say(c net.Conn, words ...byte) {
 	_ = c.SetWriteDeadline(time.Now().Add(linkCut - linkDead))
-	_, _ = c.Write([]byte{word}) // on an error it is not confirmed either
+	_, _ = c.Write(words) // on an error it is not confirmed either
 }
 
 // confirmed reports whether all that was sent has arrived, or whether that cannot be known.

@@ -28,7 +28,7 @@ func (k *keeper) tend(ctx context.Context, now time.Time) {
 		linkCtx, cancel := context.WithCancel(ctx)
 		l := &link{
 			peer: name, addr: e.member.Addr, dial: k.dialLoad, events: k.events, meter: k.mesh.meter, log: k.mesh.log, cancel: cancel,
-			rests: &k.mesh.rests,
+			pace: &k.mesh.pace,
 		}
 		k.links[name] = l
 		k.wait.Go(func() { l.run(linkCtx) })

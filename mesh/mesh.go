@@ -58,8 +58,8 @@ type Options struct {
 type RestHooks struct {
 	// OnFollowed is told when a peer begins to follow each record of this node, which is to make one now. It must not block; it may be nil.
 	OnFollowed func()
-	// OnProbePause is told how long a probe of memberlist was made to wait after its end, before memberlist measures it. It may be nil.
-	OnProbePause func(time.Duration)
+	// OnPause is told how long a task of memberlist was made to wait, before memberlist measures it under that name. It may be nil.
+	OnPause func(task string, d time.Duration)
 }
 
 // Mesh is one node's part in gossip. Make one with Open; it needs Close.
@@ -97,7 +97,10 @@ func Open(o Options) (*Mesh, error) {
 		o.closeSockets()
 		return nil, fmt.Errorf("open the mesh: %w", err)
 	}
-	m := &Mesh{facts: facts, meter: &meter{sink: o.Metrics}, log: o.Logger.Named("mesh"), report: reporting{each: beat{every: heartbeat}, rest: beat{every: restBeat}}}
+	m := &Mesh{facts: facts, meter: &meter{sink: o.Metrics}, log: o.Logger.Named("mesh")}
+	m.report.beats = [...]beat{
+		paceEach: {every: heartbeat}, paceRest: {every: restBeat, aligned: true}, paceRare: {every: rareBeat, aligned: true},
+	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.queue = &memberlist.TransmitLimitedQueue{
 		NumNodes:       func() int { return int(facts.alive.Load()) },
@@ -109,7 +112,8 @@ func Open(o Options) (*Mesh, error) {
 	m.keeper = newKeeper(m, box, o)
 	config, err := profile(o, addr, m.transport, callbacks, m.log)
 	if err == nil {
-		m.keys, config.Ping = config.Keyring, probePauser{m.ctx, &m.idle, facts, o.OnProbePause}
+		m.keys = config.Keyring
+		slowWhileIdle(config, m, o.OnPause)
 		m.list, err = memberlist.Create(config)
 	}
 	if err != nil {
@@ -227,9 +231,10 @@ func (m *Mesh) Report(l Load) {
 	}
 	m.facts.setLoad(l)
 	m.keeper.own.Store(&l)
-	m.report.each.news()
+	m.report.beats[paceEach].news()
 	if l.tells(m.report.last) {
-		m.report.rest.news()
+		m.report.beats[paceRest].news()
+		m.report.beats[paceRare].news()
 	}
 	m.report.last = l
 }

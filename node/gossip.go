@@ -28,7 +28,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 			return n.cluster.Mux.Dial(ctx, mux.Load, addr)
 		},
 		OnLoad: n.onLoad, OnLink: n.onLink, OnReachable: n.onReachable,
-		RestHooks: mesh.RestHooks{OnFollowed: n.reportSoon, OnProbePause: n.tele.DiscountProbePause}, OnConflict: n.onConflict}
+		RestHooks: mesh.RestHooks{OnFollowed: n.reportSoon, OnPause: n.tele.DiscountGossipPause}, OnConflict: n.onConflict}
 	o.Key, o.AlsoKey = n.joiner.Keys.Gossip()
 	m, err := mesh.Open(o)
 	if err != nil {

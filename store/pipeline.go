@@ -10,21 +10,24 @@ import (
 // Raft repeats a request without entries every 50 to 100 ms, so that followers soon hear what is committed. In an idle cluster that costs
 // more than all else that Raft does. So a repeat is left out, and if everything is committed, Raft's loop is held until there is news.
 //
-// A leader also takes the responses as signs of life, and steps down when a majority gave none for 500 ms. Heartbeats alone suffice only
-// while they return quickly.
+// A leader also takes the responses as signs of life, and steps down when a majority gave none for leaderLease. Heartbeats alone suffice
+// only while they return quickly.
 const (
 	repeatEvery   = 200 * time.Millisecond // while heartbeats are slow or fail
 	fastHeartbeat = 50 * time.Millisecond
-	nextHeartbeat = 200*time.Millisecond + fastHeartbeat // Raft sends it within 200 ms of the last response
-	longestHold   = 5 * time.Second
+	nextHeartbeat = calmHeartbeat + 2*fastHeartbeat
+	longestHold   = 20 * time.Second
 )
 
 // pipelines are the leader's open pipelines, by follower.
 type pipelines struct {
 	lastIndex func() (uint64, error) // of the log
 
-	mu   sync.Mutex
-	open map[raft.ServerID]*quietPipeline
+	paused func(follower string, d time.Duration) // may be nil
+
+	mu        sync.Mutex
+	open      map[raft.ServerID]*quietPipeline
+	verifying int // calls of Verify that wait for heartbeats
 }
 
 func (ps *pipelines) add(p *quietPipeline) {
@@ -68,34 +71,28 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	return newQuietPipeline(p, id, t.stream.pipelines), nil
 }
 
-// AppendEntries implements raft.Transport. While a follower has a pipeline, Raft sends only heartbeats this way.
-func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r *raft.AppendEntriesRequest,
-	response *raft.AppendEntriesResponse) error {
-	begun := time.Now()
-	err := t.NetworkTransport.AppendEntries(id, to, r, response)
-	if p, s := t.stream.pipelines.get(id), t.server.Load(); p != nil && s != nil {
-		leads := s.State() == raft.Leader && s.CurrentTerm() == r.Term
-		p.noteHeartbeat(leads && err == nil && response.Success && time.Since(begun) < fastHeartbeat)
-	}
-	return err
-}
-
 // quietPipeline is a pipeline to a follower that sends few repeats. What was sent has arrived in its order, or the pipeline ends.
 type quietPipeline struct {
 	raft.AppendPipeline
 	follower raft.ServerID
 	all      *pipelines
 	news     chan struct{}
+	hurry    chan struct{}              // ends the wait of a heartbeat
 	last     *raft.AppendEntriesRequest // that was sent
 
 	mu     sync.Mutex // guards the below
 	repeat *time.Timer
 	sent   time.Time
 	doubt  bool // a heartbeat since then was not good: the follower may have restarted
+
+	calmSince time.Time // when the first of the present run of good heartbeats returned; zero = the last one was not good
 }
 
 func newQuietPipeline(under raft.AppendPipeline, follower raft.ServerID, all *pipelines) *quietPipeline {
-	p := &quietPipeline{AppendPipeline: under, follower: follower, all: all, news: make(chan struct{}, 1), repeat: time.NewTimer(0)}
+	p := &quietPipeline{
+		AppendPipeline: under, follower: follower, all: all,
+		news: make(chan struct{}, 1), hurry: make(chan struct{}, 1), repeat: time.NewTimer(0),
+	}
 	all.add(p)
 	return p
 }
@@ -117,6 +114,11 @@ func (p *quietPipeline) wake() {
 func (p *quietPipeline) noteHeartbeat(good bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !good {
+		p.calmSince = time.Time{}
+	} else if p.calmSince.IsZero() {
+		p.calmSince = time.Now()
+	}
 	if p.doubt = p.doubt || !good; p.doubt {
 		p.wake()
 	} else if time.Since(p.sent) < longestHold {

@@ -136,11 +136,34 @@ func TestIdleClusterReactsAtOnce(t *testing.T) {
 				}
 				c.until("commit", func() bool { return c.stores["s3"].raft.CommitIndex() == leader.raft.LastIndex() })
 			})
+			within(20*time.Millisecond, "a check of the leadership", func() {
+				if _, err := leader.Verify(); err != nil {
+					t.Fatal(err)
+				}
+			})
 			within(time.Second, "a follower's restart", func() {
 				c.close("s3")
 				<-c.open(c.options("s3", "")).Current()
 			})
 		}
 		within(10*time.Millisecond, "the leader's stop", func() { c.close("s1") })
+	})
+}
+
+func TestIdleFollowerGetsTwoHeartbeatsASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		<-time.After(2 * calmAfter)
+		term, contacts := c.stores["s1"].Status().Term, make(map[time.Time]bool)
+		for range 1000 {
+			<-time.After(10 * time.Millisecond)
+			contacts[c.stores["s2"].raft.LastContact()] = true
+			if status := c.stores["s2"].Status(); !status.Quorum || status.Term != term {
+				t.Fatalf("%+v", status)
+			}
+		}
+		if n := len(contacts); n < 20 || n > 22 {
+			t.Errorf("the follower heard the leader %d times in 10 s", n)
+		}
 	})
 }

@@ -51,6 +51,8 @@ type Options struct {
 	Found string
 	// LeaderTasks run while this server leads.
 	LeaderTasks []LeaderTask
+	// OnHeartbeatPause, which may be nil, is told how long a heartbeat to a follower was made to wait, before Raft measures it.
+	OnHeartbeatPause func(follower string, d time.Duration)
 	// Logger gets what cannot be returned; nil for none.
 	Logger hclog.Logger
 	// Metrics gets what is counted; nil for none.
@@ -103,7 +105,7 @@ func Open(o Options) (*Store, error) {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	d, followers := newDisk(), &pipelines{}
+	d, followers := newDisk(), &pipelines{paused: o.OnHeartbeatPause}
 	log, err := raftlog.Open(raftlog.Options{
 		Dir: o.Dir, ID: o.ID, Cluster: o.Found, Logger: o.Logger.Named("raftlog"), Check: readableCommand,
 		Wrote: func(took time.Duration) {
@@ -185,6 +187,7 @@ func (s *Store) raftConfig(logger hclog.Logger) *raft.Config {
 	config.NotifyCh = s.leader.notify
 	config.Logger = logger
 	config.NoLegacyTelemetry = true
+	config.LeaderLeaseTimeout = leaderLease
 	// A server that was removed goes on listening: it may be added again.
 	config.ShutdownOnRemove = false
 	return config
@@ -229,6 +232,7 @@ func (s *Store) close() error {
 	s.wg.Wait()
 	down := s.raft.Shutdown()
 	s.stream.pipelines.wake()
+	defer s.stream.pipelines.hurryHeartbeats()()
 	s.log.Abort()
 	s.stream.abort()
 	err := down.Error()

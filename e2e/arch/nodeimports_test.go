@@ -65,6 +65,7 @@ var nodeTable = map[string][]uses{
 		{"store/spec", "what it is made of"},
 	},
 	"node/dataplane": {
+		{"node/config/clock", "retries when other timers wake the process"},
 		{"balancer/stats", "counts of requests"},
 		{"node/dataplane/primaries", "which instance of a service may serve"},
 		{"node/supervisor/serves", "hands it the arbiter"},
@@ -279,7 +280,10 @@ var nodeTable = map[string][]uses{
 	"node/config": {
 		{"go.yaml.in/yaml/v4", "reads the settings file"},
 	},
-	"node/host/load": {{"node/config/clock", "samples when other timers wake the process"}},
+	"node/host/load": {
+		{"node/config/clock", "samples when other timers wake the process"},
+		{"node/host/procfs", "reads files of the kernel"},
+	},
 	"node/reconcile": nil,
 	"node/dataplane/primaries": {
 		{"mesh", "members"},

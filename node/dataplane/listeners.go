@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/config/clock"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -116,7 +117,7 @@ const leftLimit = 30 * time.Second
 
 // keepListeners follows the configuration, and tries again what could not be opened.
 func (p *Plane) keepListeners(ctx context.Context) {
-	retry := time.NewTicker(listenEvery)
+	retry := time.NewTimer(listenEvery)
 	defer retry.Stop()
 	left := time.NewTimer(leftLimit)
 	defer left.Stop()
@@ -139,6 +140,7 @@ func (p *Plane) keepListeners(ctx context.Context) {
 			}
 			p.Datagrams.Forgo()
 		case <-retry.C:
+			retry.Reset(clock.UntilTick(listenEvery))
 			if len(p.routes.faults()) > 0 || p.awaitsProgram {
 				p.awaitsProgram = false
 				synced = p.syncListeners(nil)

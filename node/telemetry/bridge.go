@@ -3,7 +3,6 @@ package telemetry
 import (
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/armon/go-metrics"
@@ -13,9 +12,9 @@ import (
 // bridge is a sink of the successor module that emits to an instance of the module we use. Keys come with their type before them, which tells times from
 // other samples.
 type bridge struct {
-	to         *metrics.Metrics
-	timers     *sync.Map
-	probePause *atomic.Int64
+	to     *metrics.Metrics
+	timers *sync.Map
+	pauses *sync.Map
 }
 
 // sample takes the type off a key, and notes which are times.
@@ -58,8 +57,12 @@ func (b bridge) AddSample(key []string, val float32) { b.to.AddSample(b.sample(k
 
 // AddSampleWithLabels implements the successor's MetricSink.
 func (b bridge) AddSampleWithLabels(key []string, val float32, labels []successor.Label) {
-	if key[len(key)-1] == "probeNode" {
-		val = max(0, val-float32(b.probePause.Swap(0))/float32(time.Millisecond))
+	task := pausedTask{name: key[len(key)-1]}
+	if len(labels) > 0 {
+		task.peer = labels[0].Value
+	}
+	if pause, ok := b.pauses.LoadAndDelete(task); ok {
+		val = max(0, val-float32(pause.(time.Duration))/float32(time.Millisecond))
 	}
 	b.to.AddSampleWithLabels(b.sample(key), val, convert(labels))
 }

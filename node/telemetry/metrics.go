@@ -3,7 +3,6 @@ package telemetry
 import (
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/armon/go-metrics"
@@ -21,12 +20,22 @@ type Metrics struct {
 	Registry *prometheus.Registry
 	timers   *sync.Map // names of times that libraries measure, without the prefix; they are in milliseconds
 
-	probePause atomic.Int64 // see DiscountProbePause
-	runtime    sync.Mutex   // go-metrics does not guard its count of collections
+	pauses  sync.Map   // of time.Duration, by pausedTask
+	runtime sync.Mutex // go-metrics does not guard its count of collections
 }
 
-// DiscountProbePause takes a pause off the next duration of a probe that memberlist reports.
-func (m *Metrics) DiscountProbePause(d time.Duration) { m.probePause.Store(int64(d)) }
+// pausedTask is a timer of memberlist or Raft: the last word of its key, and its label.
+type pausedTask struct{ name, peer string }
+
+// DiscountGossipPause takes a pause off the next duration that memberlist reports for a task.
+func (m *Metrics) DiscountGossipPause(task string, d time.Duration) {
+	m.pauses.Store(pausedTask{name: task}, d)
+}
+
+// DiscountHeartbeatPause takes a pause off the next duration that Raft reports for a heartbeat to a peer.
+func (m *Metrics) DiscountHeartbeatPause(peer string, d time.Duration) {
+	m.pauses.Store(pausedTask{"heartbeat", peer}, d)
+}
 
 // NewMetrics returns an instance whose names begin with "meshnode", kept in a registry of its own.
 func NewMetrics() (*Metrics, error) {
@@ -86,7 +95,7 @@ func BridgeLibraries(m *Metrics) error {
 		c.EnableHostname = false
 		c.EnableRuntimeMetrics = false // else they come twice
 		c.EnableTypePrefix = true      // the bridge takes it off
-		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers, &m.probePause})
+		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers, &m.pauses})
 	})
 	if err != nil {
 		return fmt.Errorf("bridge the libraries' metrics: %w", err)

@@ -180,11 +180,22 @@ func TestRuntimeIsReadAtEachScrape(t *testing.T) {
 
 func TestProbePauseIsNoPartOfTheProbe(t *testing.T) {
 	m := newMetrics(t)
-	b := bridge{m.Metrics, m.timers, &m.probePause}
-	m.DiscountProbePause(4 * time.Second)
+	b := bridge{m.Metrics, m.timers, &m.pauses}
+	m.DiscountGossipPause("probeNode", 4*time.Second)
 	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 4002, nil)
 	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 3, nil)
 	if got := find(t, m, "meshnode_memberlist_probeNode"); got.sum != 5 || got.samples != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestHeartbeatPauseIsNoPartOfTheHeartbeat(t *testing.T) {
+	m := newMetrics(t)
+	b := bridge{m.Metrics, m.timers, &m.pauses}
+	m.DiscountHeartbeatPause("s3", time.Second)
+	m.DiscountHeartbeatPause("s2", 400*time.Millisecond)
+	b.AddSampleWithLabels([]string{"timer", "raft", "replication", "heartbeat"}, 402, []successor.Label{{Name: "peer_id", Value: "s2"}})
+	if got := find(t, m, "meshnode_raft_replication_heartbeat"); got.sum != 2 {
 		t.Errorf("%+v", got)
 	}
 }

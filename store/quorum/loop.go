@@ -79,7 +79,7 @@ func (l *Loop) round(ctx context.Context, unseen map[string]time.Time) time.Dura
 			if newView(in).short() {
 				return soon
 			}
-			return every
+			return time.Until(time.Now().Truncate(every).Add(every)) // with the other timers of an idle node
 		}
 		for _, c := range changes {
 			if err := l.apply(ctx, c); err != nil {

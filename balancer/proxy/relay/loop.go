@@ -342,7 +342,7 @@ func (l *Loop) period() time.Duration {
 // sweep resets the pairs on which nothing has moved for too long.
 func (l *Loop) sweep() {
 	idle := l.e.idle.Load()
-	if idle == 0 || l.now-l.swept < int64(l.period()) {
+	if idle == 0 || l.now-l.swept < int64(l.period()-l.period()/10) { // as in tick
 		return
 	}
 	l.swept = l.now

@@ -101,7 +101,8 @@ func (p *poll) limit(ms int) {
 	case ms < 0 && !p.until.IsZero():
 		p.until = time.Time{}
 	case ms > 0 && p.until.IsZero():
-		p.until = time.Now().Add(time.Duration(ms) * time.Millisecond)
+		d, now := time.Duration(ms)*time.Millisecond, time.Now()
+		p.until = now.Add(now.Truncate(d).Add(d).Sub(now)) // with the other timers of an idle node, but by the monotonic clock
 	default:
 		return
 	}

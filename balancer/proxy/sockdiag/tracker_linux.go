@@ -80,6 +80,7 @@ func (t *Tracker) join() error {
 		}
 	}
 	t.joined = true
+	time.AfterFunc(restEvery, t.rest)
 	return nil
 }
 
@@ -87,7 +88,11 @@ func (t *Tracker) join() error {
 func (t *Tracker) rest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.joined && !t.used && len(t.socks) == 0 {
+	switch {
+	case t.closed:
+	case t.used || len(t.socks) > 0:
+		time.AfterFunc(restEvery, t.rest)
+	default:
 		t.joined = false
 		for _, g := range []uint32{groupTCPDestroy, groupTCP6Destroy} {
 			_ = t.conn.LeaveGroup(g) // then it is told too much
@@ -210,15 +215,12 @@ func cookieOf(msg []byte) uint64 {
 
 // sweep compares the whole table after notifications were dropped, and now and then in case they were dropped without a word.
 func (t *Tracker) sweep() {
-	tick, idle := time.NewTicker(resyncEvery), time.NewTicker(restEvery)
+	tick := time.NewTicker(resyncEvery)
 	defer tick.Stop()
-	defer idle.Stop()
 	for {
 		select {
 		case <-tick.C:
 			t.Resync()
-		case <-idle.C:
-			t.rest()
 		case <-t.lost:
 			// Soon, for most; and again when what came meanwhile has surely been read.
 			if !t.resyncAfter(resyncSoon) || !t.resyncAfter(resyncAgain) {

@@ -14,13 +14,13 @@ import (
 const (
 	// lagLimit is how many changes of the configuration a server may lack and still have caught up: what it says of itself is up to 50 ms old.
 	lagLimit = 64
-	// recordLimit is how old a load record may be to say anything about that. Where there are more than 30 nodes, not all have a newer one.
+	// recordLimit is how old a load record without a stream may be to say anything about that. A stream brings each change at once.
 	recordLimit = 3 * time.Second
 )
 
 // follows says how far a member is with the log, by its last load record; index is how far this node is.
 func follows(m *quorum.Member, status mesh.Status, l mesh.PeerLoad, index uint64) {
-	recent := time.Since(l.ReceivedAt) < recordLimit
+	recent := l.Link || time.Since(l.ReceivedAt) < recordLimit
 	has := l.AppliedIndex > 0 && l.AppliedIndex+lagLimit >= index
 	m.CaughtUp = l.Link && recent && has
 	m.Behind = status == mesh.Suspect || recent && !has
