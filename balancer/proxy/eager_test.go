@@ -27,22 +27,12 @@ func TestFirstWords(t *testing.T) {
 		"too much":         {"GET /" + strings.Repeat("a", wordsMost) + " HTTP/1.1\r\n\r\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer unix.Close(fds[0])
-			defer unix.Close(fds[1])
-			if test.says != "" {
-				if _, err := unix.Write(fds[0], []byte(test.says)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if got := (&conn{s: &Server{}, fd: fds[1]}).firstWords(make([]byte, wordsMost)); string(got) != test.goes {
+			client := attemptWith(t, test.says)
+			if got := client.FirstWords(make([]byte, wordsMost)); string(got) != test.goes {
 				t.Errorf("%q goes, want %q", got, test.goes)
 			}
 			b := make([]byte, 2*wordsMost)
-			if n, _ := unix.Read(fds[1], b); string(b[:max(n, 0)]) != test.says {
+			if n, _ := unix.Read(client.c.fd, b); string(b[:max(n, 0)]) != test.says {
 				t.Errorf("%q is left", b[:max(n, 0)])
 			}
 		})

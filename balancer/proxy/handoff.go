@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +17,7 @@ import (
 // handOff passes a client's own socket to a worker that takes sockets.
 func (s *Server) handOff(c *conn, r balancer.PickResult, w Worker) bool {
 	err := w.Offer(c.key, c.fd, c.shown(c.remote()), func(o Outcome) {
+		defer s.noteAnswer(c.picker, o)
 		if o == Accepted {
 			s.handedOff(c, r)
 			return
@@ -57,91 +57,6 @@ func (s *Server) handedOff(c *conn, r balancer.PickResult) {
 	})
 	s.stats.handedOff.Add(1) // whoever waits for it finds the socket watched, and whoever waits for its end finds it counted
 	unix.Close(fd)
-}
-
-// handOffPair serves a connection that has no socket of its own to give away with a worker that takes sockets: the worker gets one end of a socket pair, the
-// other is relayed to the peer. It blocks until the worker has taken it. A worker that is busy keeps the peer waiting, which is told;
-// without an outcome in the end the peer is refused.
-func (s *Server) handOffPair(c *conn, r balancer.PickResult, w Worker) bool {
-	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-	if err != nil {
-		r.Done(balancer.DoneInfo{Now: time.Now(), Refused: true})
-		c.refuse(err)
-		return true
-	}
-	v := newPendingOffer(r)
-	err = w.Offer(c.key, fds[1], c.shown(c.client), v.tell)
-	unix.Close(fds[1]) // a message that was sent holds the socket
-	if err != nil {
-		unix.Close(fds[0])
-		c.again(r, false)
-		return false
-	}
-	switch out := s.outcome(c, v); out {
-	case 0:
-		unix.Close(fds[0])
-		c.refuse(balancer.ErrBusy)
-		return true
-	case Accepted:
-		s.stats.handedOff.Add(1)
-		r.Taken()
-		s.taken(c, r, relay.Side{FD: fds[0]})
-		return true
-	default:
-		unix.Close(fds[0])
-		c.again(r, false)
-		return false
-	}
-}
-
-// pendingOffer is a worker's answer to an offer on which a goroutine waits.
-type pendingOffer struct {
-	r       balancer.PickResult
-	outcome chan Outcome
-	settled atomic.Bool
-}
-
-func newPendingOffer(r balancer.PickResult) *pendingOffer {
-	return &pendingOffer{r: r, outcome: make(chan Outcome, 1)}
-}
-
-// tell takes the worker's answer.
-func (v *pendingOffer) tell(o Outcome) {
-	if v.settled.CompareAndSwap(false, true) {
-		v.outcome <- o
-		return
-	}
-	// The peer was refused meanwhile and the connection is closed. An offer cannot be revoked, so the claim ends only here.
-	v.r.Done(balancer.DoneInfo{Now: time.Now(), Refused: true})
-}
-
-// outcome waits for the worker's answer; 0 means that none came, and none will be waited for: then the claim ends when the answer comes. When
-// the worker does not answer at once, the peer is told that its connection is queued, once, and from then on waits as long as a client would.
-func (s *Server) outcome(c *conn, v *pendingOffer) Outcome {
-	t := time.NewTimer(queuedAfter)
-	defer t.Stop()
-	for {
-		select {
-		case o := <-v.outcome:
-			return o
-		case <-t.C:
-			if c.queue() {
-				t.Reset(time.Until(c.until))
-				continue
-			}
-		case <-s.closing:
-		}
-		break
-	}
-	return v.cancel()
-}
-
-// cancel ends the wait for an answer; it returns the one that has just come, if there is one.
-func (v *pendingOffer) cancel() Outcome {
-	if v.settled.CompareAndSwap(false, true) {
-		return 0
-	}
-	return <-v.outcome
 }
 
 // dialWorker connects c to a worker that does not take sockets, and relays; false means that the worker did not accept.

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"errors"
 	"net"
 	"time"
 
@@ -28,12 +27,16 @@ func (s *Server) incoming(in *forward.Incoming) {
 		c.refuse(errNoRoom)
 		return
 	}
-	r, err := c.pick(nil)
-	switch w := s.worker(r.Target.ID); {
-	case errors.Is(err, balancer.ErrBusy):
-		s.later(c)
+	s.placeIncoming(c)
+}
+
+// giveIncoming follows the pick for a peer's connection, and does not block.
+func (c *conn) giveIncoming(r balancer.PickResult, err error) {
+	switch s, w := c.s, c.s.worker(r.Target.ID); {
 	case err != nil:
 		c.refuse(err)
+	case w != nil && w.Passes():
+		s.handOffPair(c, r, w)
 	case w != nil && !w.Passes() && c.nearby(r, w):
 	case !s.start(func() { c.giveOrPlace(r) }):
 		r.Done(balancer.DoneInfo{Now: time.Now(), Refused: true})

@@ -18,6 +18,7 @@ type asker struct{ ended chan error }
 
 func (asker) Preamble() handshake.Preamble { return handshake.Preamble{App: app, Key: key} }
 func (asker) FirstWords([]byte) []byte     { return nil }
+func (asker) HasRequest() bool             { return false }
 func (asker) Slow(bool)                    {}
 func (asker) Heard(bool, time.Duration)    {}
 func (asker) Answers() bool                { return false }

@@ -31,29 +31,32 @@ func (s *Server) queue(c *conn) bool {
 	return true
 }
 
+// waiter is called when its list closes. It must not leave the list within that call.
+type waiter interface{ call() }
+
 // waitList is where clients are while they wait for room at a worker.
 type waitList struct {
 	mu     sync.Mutex // guards all below
-	here   map[*queueEntry]*sync.WaitGroup
+	here   map[waiter]*sync.WaitGroup
 	closed bool
 }
 
 // enter takes one in, for whom the group waits; false means that nobody is let in any more.
-func (l *waitList) enter(t *queueEntry, until *sync.WaitGroup) bool {
+func (l *waitList) enter(t waiter, until *sync.WaitGroup) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return false
 	}
 	if l.here == nil {
-		l.here = make(map[*queueEntry]*sync.WaitGroup)
+		l.here = make(map[waiter]*sync.WaitGroup)
 	}
 	until.Add(1)
 	l.here[t] = until
 	return true
 }
 
-func (l *waitList) leave(t *queueEntry) {
+func (l *waitList) leave(t waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.here[t].Done()
@@ -101,19 +104,14 @@ func (t *queueEntry) look() {
 		c.tried = nil
 		r, err = c.pick(t.w)
 	}
-	left, closing := time.Until(c.until), false
-	select {
-	case <-c.s.closing:
-		closing = true
-	default:
-	}
+	left := time.Until(c.until)
 	switch {
 	case err == nil:
 		defer t.end() // Close waits until then for what is started here
 		if !c.giveNow(r) {
 			c.s.later(c)
 		}
-	case left <= 0 || closing:
+	case left <= 0 || c.s.isClosing():
 		c.picker.Leave(t.w, left <= 0)
 		t.end()
 		c.refuse(balancer.ErrFull)

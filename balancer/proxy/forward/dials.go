@@ -19,6 +19,7 @@ const (
 	burstGap     = 5 * time.Millisecond  // in a burst, streams become free within this time of each other,
 	burstPart    = 4                     // or within this part of the last dial's time
 	freedPerDial = 8                     // in a burst, so many reused streams earn one dial
+	requestDelay = 2 * time.Millisecond  // a client's first bytes may come so long after its handshake
 	stallLimit   = time.Second           // without a new or a free stream for so long, the queue does not move
 )
 
@@ -32,8 +33,9 @@ type Deadline struct{ Until, Limit time.Time }
 type dialLimit struct {
 	dialing, limit int
 	fastest, last  time.Duration
-	credit         int  // streams that became free and have not paid for a dial yet
-	unreachable    bool // the last dial failed, and no stream has become free since
+	credit         int           // streams that became free and have not paid for a dial yet
+	unreachable    bool          // the last dial failed, and no stream has become free since
+	failed         chan struct{} // closed when it becomes unreachable; may be nil
 	lastFreed      time.Time
 	lastOpened     time.Time
 	queuedSince    time.Time   // when the last waiter came that found no other
@@ -45,18 +47,31 @@ func (d *dialLimit) streamFreed() {
 	d.credit = min(d.credit+1, freedPerDial*maxDials)
 }
 
-func (d *dialLimit) dialEnded(took time.Duration, ok bool) {
+// dialEnded adapts the limit. A dial within fast is never slow.
+func (d *dialLimit) dialEnded(took, fast time.Duration, ok bool) {
 	d.dialing--
 	d.last, d.unreachable = took, !ok
+	if !ok && d.failed != nil {
+		close(d.failed)
+		d.failed = nil
+	}
 	if ok {
 		d.lastOpened = time.Now()
 		d.fastest = min(took, cmp.Or(time.Duration(dialDrift*float64(d.fastest)), took))
 	}
-	if ok && took <= max(fastDial, slowDial*d.fastest) {
+	if ok && took <= max(fast, slowDial*d.fastest) {
 		d.limit = min(d.limit+1, maxDials)
 	} else {
 		d.limit = max(d.limit/2, 1)
 	}
+}
+
+// nextFailure returns a channel that is closed when the peer becomes unreachable; nil if it is so already.
+func (d *dialLimit) nextFailure() <-chan struct{} {
+	if d.failed == nil && !d.unreachable {
+		d.failed = make(chan struct{})
+	}
+	return d.failed
 }
 
 // lastMoved returns when the queue last moved, or began.
@@ -64,49 +79,79 @@ func (d *dialLimit) lastMoved() time.Time {
 	return slices.MaxFunc([]time.Time{d.lastOpened, d.lastFreed, d.queuedSince}, time.Time.Compare)
 }
 
+// waiter is a client that waits for a stream.
+type waiter interface {
+	hasRequest() bool
+	// peerFailed is called when the peer has become unreachable.
+	peerFailed()
+}
+
 // wait returns a free stream. If it returns neither a stream nor an error, the caller must call dial. It also returns the
 // client's new deadline: the time in which the queue moved does not count against it.
-func (p *Pool) wait(node string, d Deadline) (*stream, time.Time, error) {
+func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, error) {
 	turn, begun := make(chan *stream, 1), time.Now()
+	requested := w.hasRequest()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	to := p.peer(node)
-	if len(to.waiters) == 0 {
+	if to.waiters.isEmpty() {
 		to.queuedSince = begun
 	}
 	limit := slices.MinFunc([]time.Time{d.Limit, to.queuedSince.Add(BurstLimit)}, time.Time.Compare)
 	movedDeadline := func(now time.Time) time.Time { return d.Until.Add(max(0, min(now.Sub(begun), limit.Sub(d.Until)))) }
-	to.waiters = append(to.waiters, turn)
+	to.waiters.add(turn, requested)
 	p.serveWaiters(to)
-	for left, closing := time.Until(d.Until), false; ; {
+	if !requested && len(turn) == 0 {
+		defer time.AfterFunc(requestDelay, func() { p.promote(to, turn, w) }).Stop()
+	}
+	for due, closing := d.Until, false; ; {
+		failed := to.nextFailure()
 		p.mu.Unlock()
 		select {
+		case <-failed:
+			w.peerFailed()
+			p.mu.Lock()
+			continue
 		case s := <-turn:
 			p.mu.Lock()
 			return s, movedDeadline(time.Now()), nil
-		case <-time.After(left):
+		case <-time.After(time.Until(due)):
 		case <-p.o.Closing:
 			closing = true
 		}
 		p.mu.Lock()
-		if left = min(time.Until(to.lastMoved().Add(stallLimit)), time.Until(limit)); left > 0 && !closing {
+		due = slices.MinFunc([]time.Time{to.lastMoved().Add(stallLimit), limit}, time.Time.Compare)
+		if time.Now().Before(due) && !closing {
 			continue
 		}
-		if i := slices.Index(to.waiters, turn); i >= 0 {
-			to.waiters = slices.Delete(to.waiters, i, i+1)
+		if to.waiters.remove(turn) {
 			return nil, movedDeadline(to.lastMoved()), ErrCrowd
 		}
 		return <-turn, movedDeadline(time.Now()), nil // its turn came at the same moment
 	}
 }
 
-// serveWaiters hands out idle streams and permissions to dial, in order of arrival. The lock is held.
+// promote moves a waiter among those with a request, if its client has sent one by now.
+func (p *Pool) promote(to *peer, turn chan *stream, w waiter) {
+	if !w.hasRequest() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if to.waiters.remove(turn) {
+		to.waiters.add(turn, true)
+		p.serveWaiters(to)
+	}
+}
+
+// serveWaiters hands out idle streams and permissions to dial. The lock is held.
 func (p *Pool) serveWaiters(to *peer) {
-	for len(to.waiters) > 0 {
-		var s *stream
+	for !to.waiters.isEmpty() {
 		switch burst := max(burstGap, to.last/burstPart) - time.Since(to.lastFreed); {
-		case len(to.idle) > 0:
-			s, to.idle = to.idle[len(to.idle)-1], to.idle[:len(to.idle)-1]
+		case to.waiters.takesOneOf(len(to.idle)):
+			turn := to.waiters.nextForStream(len(to.idle))
+			turn <- to.takeIdle()
+			continue
 		case to.dialing >= to.limit:
 			return
 		case burst <= 0:
@@ -118,8 +163,7 @@ func (p *Pool) serveWaiters(to *peer) {
 			p.recheckAfter(to, burst)
 			return
 		}
-		to.waiters[0] <- s
-		to.waiters = slices.Delete(to.waiters, 0, 1)
+		to.waiters.next() <- nil
 	}
 }
 
@@ -145,7 +189,11 @@ func (p *Pool) dial(node string) (c net.Conn, epoch int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	to := p.peers[node]
-	to.dialEnded(time.Since(begun), err == nil)
+	fast := fastDial
+	if to.waiters.areInTheWay() { // their handshakes must not queue for the CPU ahead of requests
+		fast = 0
+	}
+	to.dialEnded(time.Since(begun), fast, err == nil)
 	p.serveWaiters(to)
 	p.prune(to)
 	return c, p.epoch, err

@@ -13,6 +13,14 @@ import (
 
 const patience = 5 * time.Second
 
+// speaksAt is a client that has sent its request from then on; the zero value never does.
+type speaksAt time.Time
+
+func (s speaksAt) hasRequest() bool {
+	return !time.Time(s).IsZero() && !time.Now().Before(time.Time(s))
+}
+func (speaksAt) peerFailed() {}
+
 // queueClients has clients ask for the permission to dial at the same moment, and returns how many got a stream and when the
 // last one was done. A client tries the peers in turn, while it has time. Each dial takes 100 ms. The first peer fails after
 // the given time.
@@ -32,7 +40,7 @@ func queueClients(clients int, peers []string, firstUp time.Duration) (dialed in
 			d := Deadline{Until: begun.Add(patience), Limit: begun.Add(BurstLimit)}
 			for _, peer := range peers {
 				var err error
-				if _, d.Until, err = p.wait(peer, d); !d.Until.After(time.Now()) {
+				if _, d.Until, err = p.wait(peer, d, speaksAt{}); !d.Until.After(time.Now()) {
 					return
 				}
 				if err == nil {
@@ -75,4 +83,68 @@ func TestWaitingForADial(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A thousand clients that have sent nothing need three seconds of dials.
+func TestRequestsPassSilentClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(Options{Dial: func(context.Context, string) (net.Conn, error) {
+			time.Sleep(100 * time.Millisecond)
+			return &net.TCPConn{}, nil
+		}})
+		connect := func(w waiter) time.Duration {
+			begun := time.Now()
+			if _, _, err := p.wait("a", Deadline{begun.Add(patience), begun.Add(BurstLimit)}, w); err != nil {
+				t.Error(err)
+				return 0
+			}
+			defer func() { _, _, _ = p.dial("a") }() // it never fails
+			return time.Since(begun)
+		}
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		for range 1000 {
+			wg.Go(func() { connect(speaksAt{}) })
+		}
+		synctest.Wait()
+		for _, delay := range []time.Duration{0, time.Millisecond} {
+			if took := connect(speaksAt(time.Now().Add(delay))); took > 100*time.Millisecond {
+				t.Errorf("a request that came %s after its connection waited for %s", delay, took)
+			}
+		}
+	})
+}
+
+func TestSilentClientsAreNotStarved(t *testing.T) {
+	var w waiters
+	silent := make(chan *stream)
+	w.add(silent, false)
+	for range 3 {
+		w.add(make(chan *stream), true)
+	}
+	if w.next() == silent || w.next() != silent {
+		t.Error("the silent client is not the second")
+	}
+}
+
+func TestIdleStreamsAreKeptForRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w waiters
+		w.add(make(chan *stream), false)
+		if !w.takesOneOf(1) {
+			t.Error("a stream is kept, though no client has had a request")
+		}
+		request := make(chan *stream)
+		w.add(request, true)
+		if w.othersNext = true; !w.takesOneOf(1) || w.nextForStream(1) != request {
+			t.Error("the request does not get the last stream")
+		}
+		if w.takesOneOf(reservedStreams) || !w.takesOneOf(reservedStreams+1) {
+			t.Error("the reserve has another size")
+		}
+		<-time.After(reserveTime)
+		if !w.takesOneOf(1) {
+			t.Error("the reserve does not end")
+		}
+	})
 }

@@ -47,9 +47,9 @@ type Pool struct {
 // peer holds the outbound streams to one server.
 type peer struct {
 	name    string
-	idle    []*stream      // the most recently used stream comes last
-	waiters []chan *stream // each gets a stream, or nil as the permission to dial
-	expiry  *time.Timer    // nil until the first stream becomes free
+	idle    []*stream // the most recently used stream comes last
+	waiters waiters
+	expiry  *time.Timer // nil until the first stream becomes free
 	dialLimit
 }
 
@@ -68,18 +68,23 @@ func (p *Pool) peer(name string) *peer {
 
 // prune deletes an entry that has no streams, dials or waiters. The lock is held.
 func (p *Pool) prune(to *peer) {
-	if to.expiry == nil && len(to.waiters) == 0 && to.dialing == 0 {
+	if to.expiry == nil && to.waiters.isEmpty() && to.dialing == 0 {
 		delete(p.peers, to.name)
 	}
 }
 
-// take returns an idle stream, or nil.
-func (p *Pool) take(node string) (s *stream) {
+// take returns an idle stream, or nil. While others wait, the idle streams are a reserve that only wait hands out.
+func (p *Pool) take(node string) *stream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if to := p.peers[node]; to != nil && len(to.idle) > 0 {
-		s, to.idle = to.idle[len(to.idle)-1], to.idle[:len(to.idle)-1]
+	if to := p.peers[node]; to != nil && len(to.idle) > 0 && to.waiters.isEmpty() {
+		return to.takeIdle()
 	}
+	return nil
+}
+
+func (to *peer) takeIdle() (s *stream) {
+	s, to.idle = to.idle[len(to.idle)-1], to.idle[:len(to.idle)-1]
 	return s
 }
 

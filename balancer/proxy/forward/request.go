@@ -25,6 +25,8 @@ type Client interface {
 	Preamble() handshake.Preamble
 	// FirstWords copies the client's first bytes to buf and returns them, if they are safe to send twice.
 	FirstWords(buf []byte) []byte
+	// HasRequest reports whether the client has sent all that a server needs to respond.
+	HasRequest() bool
 	// Slow is called when the peer takes longer than usual. unasked means that the request still waits for a stream.
 	Slow(unasked bool)
 	// Heard is called with the peer's first answer. bare means that no bytes of the client went with the request.
@@ -54,13 +56,14 @@ type Request struct {
 	slow   time.Duration
 	client Client
 
-	mu     sync.Mutex // guards all below
-	state  requestState
-	until  time.Time
-	heard  bool // the peer has answered, perhaps after the request ended
-	stream Stream
-	sent   time.Time
-	timer  *time.Timer
+	mu        sync.Mutex // guards all below
+	state     requestState
+	until     time.Time
+	heard     bool // the peer has answered, perhaps after the request ended
+	unwatched bool // the timer is not set
+	stream    Stream
+	sent      time.Time
+	timer     *time.Timer
 }
 
 // Request prepares a request. A peer counts as slow after the given duration.
@@ -81,7 +84,7 @@ func (q *Request) OverIdle() bool {
 // OverNew sends the request on a new stream, or on a stream that becomes free meanwhile. It blocks.
 func (q *Request) OverNew() {
 	for q.enter(waiting, nil) {
-		free, until, err := q.pool.wait(q.peer, Deadline{q.Until(), q.limit})
+		free, until, err := q.pool.wait(q.peer, Deadline{q.Until(), q.limit}, q)
 		q.mu.Lock()
 		q.until = until
 		q.mu.Unlock()
@@ -114,22 +117,33 @@ func (q *Request) enter(state requestState, on Stream) bool {
 	}
 	if q.timer == nil {
 		q.timer = time.AfterFunc(q.slow, q.checkTime)
-	} else if q.state >= overdue { // the stream broke, and the request begins again
+	} else if q.state >= overdue || q.unwatched { // the stream broke, and the request begins again; or its wait is over
 		q.timer.Reset(q.slow)
 	}
-	q.state, q.stream, q.sent = state, on, time.Now()
+	q.state, q.stream, q.sent, q.unwatched = state, on, time.Now(), false
 	return true
+}
+
+func (q *Request) hasRequest() bool { return q.client.HasRequest() }
+
+func (q *Request) peerFailed() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.unwatched {
+		q.unwatched = false
+		q.timer.Reset(0)
+	}
 }
 
 // checkTime applies the time limit of the current state.
 func (q *Request) checkTime() {
-	unreachable := slices.Contains(q.pool.Unreachable(), q.peer)
 	q.mu.Lock()
+	unreachable := slices.Contains(q.pool.Unreachable(), q.peer) // under the lock, so that peerFailed cannot come in between
 	state, stream, left := q.state, q.stream, time.Until(q.until)
 	var slow, expired bool
 	switch {
-	case state == waiting && !unreachable: // the peer knows nothing of the request yet
-		q.timer.Reset(q.slow)
+	case state == waiting && !unreachable: // the peer knows nothing of the request yet; thousands may wait so, and need no timer
+		q.unwatched = true
 	case state == waiting || state == dialing:
 		slow = true
 		q.timer.Reset(AnswerLimit)

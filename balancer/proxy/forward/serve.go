@@ -18,7 +18,8 @@ const maxGreetings = 2048
 type Incoming struct {
 	handshake.Preamble
 	from responder
-	turn int // the number of earlier requests on the stream
+	turn int         // the number of earlier requests on the stream
+	line *relay.Line // nil for a peer of the first release
 }
 
 // responder is the answering end of a stream.
@@ -31,6 +32,21 @@ type responder interface {
 
 // Queue tells the peer that the connection waits for a busy worker; false means that the peer is gone.
 func (in *Incoming) Queue() bool { return in.from.answer(in.turn, handshake.Queued) == nil }
+
+// FirstBytes returns the client's bytes that came with the request. They are a whole HTTP request that may be repeated, or a part of it.
+func (in *Incoming) FirstBytes() []byte {
+	if in.line == nil {
+		return nil
+	}
+	return in.line.Tips()
+}
+
+// SkipFirstBytes keeps Accept from writing so many of them.
+func (in *Incoming) SkipFirstBytes(n int) {
+	if n > 0 {
+		in.line.SkipTips(n)
+	}
+}
 
 // Refuse tells the peer that this server does not take the connection.
 func (in *Incoming) Refuse() { in.from.refuse(in.turn) }
@@ -155,7 +171,7 @@ func (s *inboundStream) Heard(words []byte) bool {
 	case was == carrying: // a slow worker is still reading the previous connection
 		_ = s.answer(turn, handshake.Refused) // an error ends the stream
 	default:
-		s.pool.o.Place(&Incoming{Preamble: first, from: s, turn: turn})
+		s.pool.o.Place(&Incoming{Preamble: first, from: s, turn: turn, line: s.line})
 	}
 	return false
 }

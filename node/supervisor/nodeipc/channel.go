@@ -281,9 +281,6 @@ func number(v any, seq int64) any {
 	case queryReply:
 		m.Seq = seq
 		return m
-	case handleEnvelope:
-		m.Msg.Seq = seq
-		return m
 	case shared:
 		m.Msg.Seq = seq
 		return m

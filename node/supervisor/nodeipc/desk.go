@@ -75,7 +75,7 @@ func (f *Family) attend() {
 // pass gives a program a listening socket of its own, for a server that listens already.
 func (c *Channel) pass(key string, socket *os.File) error {
 	defer socket.Close()
-	return c.handOver(owned{Cmd: cmdHandle, Type: "net.Native", Msg: newConn{Cmd: cmdPreload, Act: "own", Key: key}}, socket)
+	return c.handOver(owned{Cmd: cmdHandle, Type: "net.Native", Msg: ownedKey{Cmd: cmdPreload, Act: "own", Key: key}}, socket)
 }
 
 func (f *Family) closeDesk() {

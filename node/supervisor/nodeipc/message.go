@@ -126,35 +126,24 @@ type plain struct {
 }
 
 // owned is a message with a listening socket for the preload.
-type owned handleEnvelope
+type owned struct {
+	Cmd  string   `json:"cmd"`
+	Type string   `json:"type"`
+	Msg  ownedKey `json:"msg"`
+}
+
+type ownedKey struct {
+	Cmd string `json:"cmd"`
+	Act string `json:"act"`
+	Key string `json:"key"`
+	Seq int64  `json:"seq"`
+}
 
 // shared is a queryReply that carries a socket.
 type shared struct {
 	Cmd  string     `json:"cmd"`
 	Type string     `json:"type"`
 	Msg  queryReply `json:"msg"`
-}
-
-type newConn struct {
-	Cmd   string   `json:"cmd"`
-	Act   string   `json:"act"`
-	Key   string   `json:"key"`
-	Seq   int64    `json:"seq"`
-	Rem   *address `json:"remote,omitempty"` // for the preload; Node ignores it
-	Ask   bool     `json:"asks,omitempty"`
-	Check bool     `json:"check,omitempty"`
-}
-
-type address struct {
-	Address string `json:"address"`
-	Port    uint16 `json:"port"`
-	Family  string `json:"family"`
-}
-
-type handleEnvelope struct {
-	Cmd  string  `json:"cmd"`
-	Type string  `json:"type"`
-	Msg  newConn `json:"msg"`
 }
 
 // query turns a queryServer message into a Query. The key is built as Node 22 builds it: without the index unless the port is 0, so

@@ -2,6 +2,7 @@ package nodeipc
 
 import (
 	"bytes"
+	"encoding/json"
 	"net/netip"
 	"strconv"
 )
@@ -45,11 +46,6 @@ type Note struct {
 
 // OfferWith is like Offer, with more to be told.
 func (c *Channel) OfferWith(key string, fd int, n Note, outcome func(Outcome)) error {
-	m := newConn{Ask: n.Requests, Check: n.Check}
-	if n.Remote.IsValid() {
-		a := n.Remote.Addr()
-		m.Rem = &address{Address: a.String(), Port: n.Remote.Port(), Family: family(a.Is6())}
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || c.leave.quiet != nil {
@@ -61,7 +57,7 @@ func (c *Channel) OfferWith(key string, fd int, n Note, outcome func(Outcome)) e
 	o := &offer{outcome: outcome, seq: c.seq + 1}
 	c.offers[o.seq] = o
 	c.unacked = append(c.unacked, o)
-	if err := c.writeOffer(key, fd, m); err != nil {
+	if err := c.writeOffer(key, fd, n); err != nil {
 		delete(c.offers, o.seq)
 		c.unacked = c.unacked[:len(c.unacked)-1]
 		return err
@@ -69,18 +65,33 @@ func (c *Channel) OfferWith(key string, fd int, n Note, outcome func(Outcome)) e
 	return nil
 }
 
-// writeOffer writes the message that goes with a descriptor. The lock is held.
-func (c *Channel) writeOffer(key string, fd int, m newConn) error {
-	if m.Rem != nil || m.Ask || m.Check || !plainKey(key) {
-		m.Cmd, m.Act, m.Key = cmdCluster, "newconn", key
-		return c.write(handleEnvelope{Cmd: cmdHandle, Type: "net.Native", Msg: m}, fd)
-	}
-	// The same by hand: there is one for each connection.
+// writeOffer writes the message that goes with a descriptor. There is one for each connection, so it does without reflection.
+// Node ignores the members remote, asks and check, which are for the preload. The lock is held.
+func (c *Channel) writeOffer(key string, fd int, n Note) error {
 	c.seq++
-	b := append(make([]byte, 0, 160), `{"cmd":"NODE_HANDLE","type":"net.Native","msg":{"cmd":"NODE_CLUSTER","act":"newconn","key":"`...)
-	b = append(append(b, key...), `","seq":`...)
-	b = append(strconv.AppendInt(b, c.seq, 10), "}}\n"...)
-	return c.put(b, fd)
+	b := append(make([]byte, 0, 256), `{"cmd":"NODE_HANDLE","type":"net.Native","msg":{"cmd":"NODE_CLUSTER","act":"newconn","key":`...)
+	b = append(appendString(b, key), `,"seq":`...)
+	b = strconv.AppendInt(b, c.seq, 10)
+	if a := n.Remote.Addr(); n.Remote.IsValid() {
+		b = appendString(append(b, `,"remote":{"address":`...), a.String())
+		b = strconv.AppendUint(append(b, `,"port":`...), uint64(n.Remote.Port()), 10)
+		b = append(appendString(append(b, `,"family":`...), family(a.Is6())), '}')
+	}
+	if n.Requests {
+		b = append(b, `,"asks":true`...)
+	}
+	if n.Check {
+		b = append(b, `,"check":true`...)
+	}
+	return c.put(append(b, "}}\n"...), fd)
+}
+
+func appendString(b []byte, text string) []byte {
+	if plainKey(text) {
+		return append(append(append(b, '"'), text...), '"')
+	}
+	quoted, _ := json.Marshal(text) // every string can be encoded
+	return append(b, quoted...)
 }
 
 // plainKey reports whether a key stands in JSON as it is.

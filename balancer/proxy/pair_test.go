@@ -1,0 +1,76 @@
+package proxy
+
+import (
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// A burst exceeds the workers' windows, and one worker refuses. Each request is in the socket before it is offered, and arrives once.
+func TestBurstOfRequestsToWorkersThatTakeSockets(t *testing.T) {
+	b := newBench(t)
+	yes := func(string) bool { return true }
+	door, far := b.node("door", Options{Reuses: yes, Eager: yes}), b.node("far", Options{})
+	echo := func(c net.Conn) { _, _ = io.Copy(c, c) } // the client compares
+	var refused atomic.Int64
+	far.workers(b.passing("w1", accepts, echo), b.passing("w2", func() Outcome { refused.Add(1); return Refused }, echo))
+	clients := make([]*net.TCPConn, 300)
+	for i := range clients {
+		clients[i] = door.connect()
+		if _, err := clients[i].Write([]byte(page)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	door.hears("far")
+	for i, c := range clients {
+		if err := c.CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(c); err != nil || string(got) != page {
+			t.Fatalf("client %d: got %q, %v", i, got, err)
+		}
+		c.Close()
+	}
+	door.idle()
+	far.idle()
+	if refused.Load() == 0 || door.listener().options.speaksFirst.row.Load() == 0 {
+		t.Errorf("%d offers were refused, or no request went with its question", refused.Load())
+	}
+}
+
+// attemptWith returns an attempt whose client has sent a text.
+func attemptWith(t *testing.T, text string) *attempt {
+	t.Helper()
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { unix.Close(fds[0]); unix.Close(fds[1]) })
+	if _, err := unix.Write(fds[0], []byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	return &attempt{c: &conn{s: &Server{}, fd: fds[1]}, race: &race{}}
+}
+
+func TestHasRequest(t *testing.T) {
+	for text, want := range map[string]bool{
+		"": false, page: true, page[:len(page)-1]: false, "POST / HTTP/1.1\r\n\r\na body": true,
+		"\x16\x03\x01\x00\x03abc": true, "\x16\x03\x01\x00\x04abc": false, "\x16\x03": false,
+	} {
+		if got := attemptWith(t, text).HasRequest(); got != want {
+			t.Errorf("%q: %v", text, got)
+		}
+	}
+}
+
+// When another target has the connection, the descriptor may be another client's.
+func TestLostAttemptReadsNothing(t *testing.T) {
+	lost := attemptWith(t, page)
+	lost.race.finish()
+	if got := lost.FirstWords(make([]byte, wordsMost)); got != nil || lost.HasRequest() {
+		t.Errorf("it has read %q", got)
+	}
+}
