@@ -76,18 +76,16 @@ func nodeAppTable(results []result) string {
 		far, _ := value(rs, "new_back_us")
 		return near + far
 	}
-	baseWorker, _ := value(of(results, toNode, "", nginxHTTP), "keep_servers_us")
 	baseFront := bothServers(of(results, toNode, "", haproxy))
 	var rows [][]string
 	for _, who := range contenders(results, toNode, "") {
 		rs := of(results, toNode, "", who)
-		if worker, ok := value(rs, "keep_servers_us"); ok {
-			rows = append(rows, []string{policyOf(who), spread(rs, "keep_servers_us", "%.1f"), formatRatio(worker, baseWorker),
+		if _, ok := value(rs, "new_servers_us"); ok {
+			rows = append(rows, []string{policyOf(who),
 				fmt.Sprintf("%.0f", bothServers(rs)), formatRatio(bothServers(rs), baseFront), figure(rs, "new_servers_us", "%.0f")})
 		}
 	}
-	return table("In front of a Node.js app: CPU time, us", []string{"front", "kept connection: worker", "to nginx http",
-		"new connection: front, both servers", "to haproxy", "new connection: worker"}, rows)
+	return table("A new connection to a Node.js app: CPU time, us", []string{"front", "front, both servers", "to haproxy", "worker"}, rows)
 }
 
 func formatRatio(value, base float64) string {

@@ -54,6 +54,7 @@ func proxyJobs() []job {
 	}
 	add(kindForward, toCheap, "", nginx, haproxy, meshnode, haproxyTLS, meshTLS, nginxHTTP, haproxyHTTP, caddy, meshHTTP, meshHTTP2, nginxHTTPS, meshHTTPS, nginxEdge, meshEdge)
 	add(kindForward, toNode, "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
+	out = append(out, workerTimeJobs()...)
 	add(kindIdleFront, idleFront, "", nginx, haproxy, meshnode)
 	add(kindHeld, "idle connections", "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
 	add(kindHTTP2, "http2", "", nginxHTTPS, haproxyHTTPS, meshHTTPS)
@@ -85,7 +86,8 @@ func proxyJobs() []job {
 // isFront reports whether a job has a front, and no supervisor.
 func (j job) isFront() bool {
 	switch j.Kind {
-	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2, kindBuilds, kindIdleFront:
+	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2, kindBuilds,
+		kindIdleFront, kindWorkerTime:
 		return true
 	}
 	return false
@@ -124,6 +126,8 @@ func runFront(ctx context.Context, j job, r *result) (err error) {
 		err = runHTTP2(ctx, j, f, r)
 	case kindBuilds:
 		err = runBuilds(ctx, j, r)
+	case kindWorkerTime:
+		err = runWorkerTime(ctx, j, r)
 	case kindDirectives:
 		err = runDirectives(ctx, j, f, r)
 	case kindSkew, kindRates:

@@ -21,7 +21,7 @@ func contenders(results []result, name, mode string) []string {
 
 // proxyTables are all tables beside load balancers.
 func proxyTables(results []result) string {
-	return forwardTable(results) + nodeAppTable(results) + idleFrontTable(results) +
+	return forwardTable(results) + nodeAppTable(results) + workerTimeTable(results) + idleFrontTable(results) +
 		http2Table(results) + heldTable(results) + directivesTable(results) + buildsTable(results) +
 		skewTable(results) + ratesTable(results) + cellTable(results) + lostTable(results) + overloadTable(results) + workersTable(results) + burstTable(results)
 }

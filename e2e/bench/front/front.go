@@ -87,6 +87,7 @@ func New(name, bin, dir string) (Front, error) {
 		p.setup = nginxStream
 	case "nginx http":
 		p.setup = nginxHTTP
+	case "plain": // no front: clients connect to the first server
 	case "nginx http, log and limit":
 		p.setup, p.edge = nginxHTTP, true
 	case "nginx https":

@@ -59,6 +59,9 @@ func (p *proxy) Open(ctx context.Context, s Service) error {
 		}
 		backends = append(backends, addr)
 	}
+	if p.setup == nil {
+		return nil
+	}
 	pl, err := p.setup(p, backends, s.Slots)
 	if err != nil {
 		return err
@@ -74,11 +77,19 @@ func (p *proxy) Open(ctx context.Context, s Service) error {
 func (p *proxy) Secure() bool { return p.secure }
 
 // Doors implements Front.
-func (p *proxy) Doors() []string { return []string{"127.0.0.1:" + strconv.Itoa(doorPort)} }
+func (p *proxy) Doors() []string {
+	if p.setup == nil {
+		return []string{"127.0.0.1:" + strconv.Itoa(firstPort)}
+	}
+	return []string{"127.0.0.1:" + strconv.Itoa(doorPort)}
+}
 
 // Processes implements Front.
 func (p *proxy) Processes() Processes {
-	out := Processes{Own: p.front.pids()}
+	var out Processes
+	if p.front != nil {
+		out.Own = p.front.pids()
+	}
 	for _, s := range p.servers {
 		out.Servers = append(out.Servers, s.pids())
 	}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+
+	"meshnode/e2e/bench/front"
+)
+
+const (
+	kindWorkerTime = "worker time"
+	workerTime     = "a request in a Node.js worker"
+
+	plainNode = "plain"
+)
+
+// workerTimeJobs compare a contender with the front that is named as its mode.
+func workerTimeJobs() []job {
+	var out []job
+	for _, pair := range [][2]string{{meshnode, plainNode}, {meshHTTP, nginxHTTP}} {
+		out = append(out, job{Kind: kindWorkerTime, Name: workerTime, Contender: pair[0], Mode: pair[1]})
+	}
+	return out
+}
+
+// runWorkerTime compares what a request on a kept connection costs one Node.js worker.
+func runWorkerTime(ctx context.Context, j job, r *result) error {
+	command, err := j.nodeApp()
+	if err != nil {
+		return err
+	}
+	return comparison{
+		fronts: [2]string{j.Mode, j.Contender}, bins: [2]string{j.Bin, j.Bin},
+		service:  front.Service{Servers: 1, Nodes: 1, Node: true, Command: command, Env: map[string]string{"MS": "0"}},
+		measured: front.Processes.Serving, loads: map[string]turn{"http1": turnOfHTTP1}, warmUp: true,
+	}.run(ctx, j.Dir, r)
+}
+
+func workerTimeTable(results []result) string {
+	var rows [][]string
+	for _, j := range workerTimeJobs() {
+		if rs := of(results, j.Name, j.Mode, j.Contender); len(rs) > 0 && rs[0].Skipped == "" {
+			rows = append(rows, []string{j.Contender, j.Mode, figure(rs, "http1_us", "%.1f"), figure(rs, "http1_before_us", "%.1f"),
+				figure(rs, "http1_more_percent", "%.1f") + " ± " + figure(rs, "http1_error", "%.1f")})
+		}
+	}
+	return table("A request on a kept connection: CPU time of a Node.js worker, us, with both under load at once",
+		[]string{"behind", "compared with", "time", "the other's", "more, %"}, rows)
+}
