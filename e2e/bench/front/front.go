@@ -151,6 +151,9 @@ func launch(dir, name string, env []string, args ...string) (*process, error) {
 	defer log.Close() // the program has its own
 	p.cmd = exec.Command(args[0], args[1:]...)
 	p.cmd.Env, p.cmd.Dir = env, dir
+	// The kernel shares the CPU among sessions, as among services. In the benchmark's own session, busy neighbours would leave one share
+	// for the front, all servers and the load generator together.
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if err := p.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
