@@ -21,7 +21,7 @@ const (
 	heartbeat = linkDead / 2
 	// restBeat is the same for a peer that rests: see Mesh.Rest.
 	restBeat = 500 * time.Millisecond
-	rareBeat = 5 * time.Second
+	rareBeat = 10 * time.Second
 	// pushGap is how soon after the last record the next is pushed. What comes sooner waits, and only the newest of it is sent.
 	pushGap = 10 * time.Millisecond
 	// feedWriteLimit is how long a peer may not take a record before its stream is closed.

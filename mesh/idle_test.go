@@ -138,7 +138,7 @@ func TestStreamsOfALargeIdleMesh(t *testing.T) {
 			}
 			return len(reader.heard("n1")) - before
 		}
-		if n := count(); n != 2 {
+		if n := count(); n != 1 {
 			t.Errorf("an idle node heard %d records in 10 s", n)
 		}
 		reader.Report(mesh.Load{AppliedIndex: 1, Connections: 1})

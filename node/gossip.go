@@ -75,7 +75,11 @@ func (n *Node) refreshMembers() {
 	n.insights.Events.RecordMembers(n.cluster.Members(), now)
 	n.cluster.SetMembers(now)
 	n.control.MembersChanged()
-	n.plane.Balancer.Attend(time.Now()) // who gets a vote depends on who is heard at this moment
+	// Who gets a vote depends on whom the leader hears at this moment. If all servers listened closely, a starved cluster would be busier
+	// with each suspicion.
+	if n.cluster.Store.Status().LeaderID == n.cluster.ID {
+		n.plane.Balancer.Attend(time.Now())
+	}
 }
 
 // noteMember says once what became of a member, and resets what was relayed to or from one that failed. Once and no more: where a partition has

@@ -23,7 +23,7 @@ func TestWhoHasCaughtUp(t *testing.T) {
 		{"has nothing", mesh.Alive, record(0, true, 0), false, true},
 		{"lacks much", mesh.Alive, record(900, true, 0), false, true},
 		{"lacks what was changed just now", mesh.Alive, record(990, true, 0), true, false},
-		{"has all, and an idle stream", mesh.Alive, record(1000, true, 4*time.Second), true, false},
+		{"has all, and an idle stream", mesh.Alive, record(1000, true, 9*time.Second), true, false},
 		{"has all, and is silent", mesh.Alive, record(1000, false, time.Second), false, false},
 		{"silent for longer", mesh.Suspect, record(1000, false, 2*time.Second), false, true},
 		{"old news from a large cluster", mesh.Alive, record(3, false, time.Hour), false, false},
