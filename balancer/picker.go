@@ -17,17 +17,18 @@ type Picker struct {
 	totals *totals
 	used   placing
 
-	mu      notingMutex // guards all below
-	set     Settings
-	policy  policy
-	ledger  ledger
-	peers   peerSet
-	queue   queue
-	record  record
-	view    view // of the present pick
-	turns   turns
-	usual   float64       // smoothed short connections per worker of this node, as of its reports
-	changed chan struct{} // closed at the next change, nil while nobody waits
+	mu       notingMutex // guards all below
+	set      Settings
+	policy   policy
+	ledger   ledger
+	peers    peerSet
+	queue    queue
+	record   record
+	view     view // of the present pick
+	turns    turns
+	usual    float64       // smoothed short connections per worker of this node, as of its reports
+	changed  chan struct{} // closed at the next change, nil while nobody waits
+	onChange func()        // called at the next change; may be nil
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {
@@ -368,6 +369,13 @@ func (p *Picker) Changed() <-chan struct{} {
 	return p.changed
 }
 
+// OnChange is Changed for one caller without a goroutine: the next change calls f, once. f must not block, nor call the picker.
+func (p *Picker) OnChange(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.onChange = f
+}
+
 func (p *Picker) wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -379,6 +387,10 @@ func (p *Picker) notify() {
 	if p.changed != nil {
 		close(p.changed)
 		p.changed = nil
+	}
+	if f := p.onChange; f != nil {
+		p.onChange = nil
+		f()
 	}
 	p.queue.wake()
 }

@@ -8,20 +8,19 @@ import (
 	"meshnode/balancer"
 )
 
-// busyQueues hold the connections of peers while the windows of an app's workers are full. Whoever takes a worker's answer places the
-// next one, so no goroutine waits. All may wait equally long, so the first is also the first to give up.
+// busyQueues hold the connections of peers while the windows of an app's workers are full. Only the first of an app looks for a worker,
+// on the relay's loop. All may wait equally long, so the first is also the first to give up.
 type busyQueues struct {
 	mu    sync.Mutex
 	byApp map[*balancer.Picker]*busyQueue // none is empty
 }
 
 type busyQueue struct {
+	s     *Server
+	app   *balancer.Picker
 	conns []*conn
-	timer *time.Timer // for a deadline, or a new worker
+	timer *time.Timer // for the first one's deadline
 }
-
-// call implements waiter.
-func (q *busyQueue) call() { q.timer.Reset(0) }
 
 // placeIncoming gives a peer's connection to a worker, behind those that wait already. It does not block.
 func (s *Server) placeIncoming(c *conn) {
@@ -33,50 +32,49 @@ func (s *Server) placeIncoming(c *conn) {
 		return
 	}
 	r, err := c.pick(nil)
-	waits := errors.Is(err, balancer.ErrBusy) && b.open(c)
+	busy := errors.Is(err, balancer.ErrBusy)
+	// By hash each client waits for its own worker, and must not hold up those of the others.
+	queued := busy && c.picker.Settings().Policy != balancer.PolicyHash && b.open(c)
 	b.mu.Unlock()
-	if !waits {
+	switch {
+	case queued:
+	case busy:
+		s.later(c)
+	default:
 		c.giveIncoming(r, err)
 	}
 }
 
 // open begins a queue with c; false means that the server is closed. The lock is held.
 func (b *busyQueues) open(c *conn) bool {
-	s, app := c.s, c.picker
-	q := &busyQueue{conns: []*conn{c}, timer: time.AfterFunc(lookAgain, func() { s.placeWaiting(app) })}
-	if !s.transport.waiting.enter(q, &s.wg) {
-		q.timer.Stop()
+	q := &busyQueue{s: c.s, app: c.picker, conns: []*conn{c}}
+	if !c.s.transport.waiting.enter(q, &c.s.wg) {
 		return false
 	}
 	if b.byApp == nil {
 		b.byApp = make(map[*balancer.Picker]*busyQueue)
 	}
-	b.byApp[app] = q
+	b.byApp[q.app], q.timer = q, time.AfterFunc(lookAgain, q.call)
+	q.call() // a change may have come since the pick
 	return true
 }
 
-// noteAnswer uses the place in a window that an answer has freed.
-func (s *Server) noteAnswer(app *balancer.Picker, o Outcome) {
-	if o == Accepted {
-		s.placeWaiting(app)
-	} else { // it may come from a worker's teardown, whose locks another offer would need
-		s.start(func() { s.placeWaiting(app) })
-	}
-}
+// call has the queue look soon. It may be called from anywhere.
+func (q *busyQueue) call() { q.s.runOnLoop(q.look) }
 
-// placeWaiting places as many of an app's waiting connections as its workers take, and refuses those whose time is over.
-func (s *Server) placeWaiting(app *balancer.Picker) {
-	for b := &s.transport.busy; ; {
+// look places as many connections as the workers take, and refuses those whose time is over.
+func (q *busyQueue) look() {
+	for b := &q.s.transport.busy; ; {
 		b.mu.Lock()
-		q := b.byApp[app]
-		if q == nil {
+		if len(q.conns) == 0 {
 			b.mu.Unlock()
 			return
 		}
 		c := q.conns[0]
+		q.app.OnChange(q.call) // before the pick, so that no change between the two is missed
 		r, err := c.pick(nil)
-		if left := time.Until(c.until); errors.Is(err, balancer.ErrBusy) && left > 0 && !s.isClosing() {
-			q.timer.Reset(min(left, lookAgain))
+		if left := time.Until(c.until); errors.Is(err, balancer.ErrBusy) && left > 0 && !q.s.isClosing() {
+			q.timer.Reset(left)
 			b.mu.Unlock()
 			return
 		}
@@ -84,11 +82,12 @@ func (s *Server) placeWaiting(app *balancer.Picker) {
 		last := len(q.conns) == 0
 		if last {
 			q.timer.Stop()
-			delete(b.byApp, app)
+			q.app.OnChange(nil)
+			delete(b.byApp, q.app)
 		}
 		b.mu.Unlock()
 		if c.giveIncoming(r, err); last {
-			s.transport.waiting.leave(q)
+			q.s.transport.waiting.leave(q)
 		}
 	}
 }

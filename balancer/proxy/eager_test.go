@@ -17,14 +17,15 @@ const page = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 // Only a whole request that may be made twice goes with the question, and it stays in the client's socket until a peer has taken the connection.
 func TestFirstWords(t *testing.T) {
 	for name, test := range map[string]struct{ says, goes string }{
-		"a page":           {page, page},
-		"a head":           {"HEAD / HTTP/1.0\r\n\r\n", "HEAD / HTTP/1.0\r\n\r\n"},
-		"nothing yet":      {"", ""},
-		"a part":           {page[:len(page)-2], ""},
-		"more than a page": {page + "GET", ""},
-		"a form":           {"POST / HTTP/1.1\r\nHost: a\r\n\r\n", ""},
-		"another protocol": {"*1\r\n$4\r\nPING\r\n\r\n", ""},
-		"too much":         {"GET /" + strings.Repeat("a", wordsMost) + " HTTP/1.1\r\n\r\n", ""},
+		"a page":               {page, page},
+		"a head":               {"HEAD / HTTP/1.0\r\n\r\n", "HEAD / HTTP/1.0\r\n\r\n"},
+		"nothing yet":          {"", ""},
+		"a part":               {page[:len(page)-2], ""},
+		"more than a page":     {page + "GET", ""},
+		"a form behind a page": {page + "POST / HTTP/1.1\r\n\r\n", ""},
+		"a form":               {"POST / HTTP/1.1\r\nHost: a\r\n\r\n", ""},
+		"another protocol":     {"*1\r\n$4\r\nPING\r\n\r\n", ""},
+		"too much":             {"GET /" + strings.Repeat("a", wordsMost) + " HTTP/1.1\r\n\r\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := attemptWith(t, test.says)

@@ -17,7 +17,6 @@ import (
 // handOff passes a client's own socket to a worker that takes sockets.
 func (s *Server) handOff(c *conn, r balancer.PickResult, w Worker) bool {
 	err := w.Offer(c.key, c.fd, c.shown(c.remote()), func(o Outcome) {
-		defer s.noteAnswer(c.picker, o)
 		if o == Accepted {
 			s.handedOff(c, r)
 			return

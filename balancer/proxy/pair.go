@@ -81,7 +81,6 @@ func (o *pairOffer) checkTime() {
 
 // settle takes the worker's answer.
 func (o *pairOffer) settle(outcome Outcome) {
-	defer o.c.s.noteAnswer(o.c.picker, outcome)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.ended { // an offer cannot be revoked, so its claim ends only now

@@ -74,3 +74,28 @@ func TestLostAttemptReadsNothing(t *testing.T) {
 		t.Errorf("it has read %q", got)
 	}
 }
+
+// A worker with a PROXY header is dialed by a goroutine. The end of that dial must let the next connection in.
+func TestBurstToADialedWorkerIsNotRefused(t *testing.T) {
+	b := newBench(t)
+	door, far := b.node("door", Options{Reuses: func(string) bool { return true }}), b.node("far", Options{})
+	w := b.listening("w1", func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
+	w.header = 1
+	far.workers(w)
+	door.hears("far")
+	for range 3 { // the later bursts find idle streams, and arrive all at once
+		before := far.srv.Stats().ForwardedIn
+		clients := make([]*net.TCPConn, 100)
+		for i := range clients {
+			clients[i] = door.connect()
+		}
+		far.await("all are taken", func() bool { return far.srv.Stats().ForwardedIn == before+uint64(len(clients)) })
+		for _, c := range clients {
+			c.Close()
+		}
+		far.idle()
+	}
+	if refused := far.srv.Stats().Refused; refused > 0 {
+		t.Errorf("%d connections were refused", refused)
+	}
+}

@@ -84,9 +84,12 @@ type queueEntry struct {
 }
 
 // call has it look soon whether there is room. It may be called from anywhere, and as often as one likes.
-func (t *queueEntry) call() {
-	if !t.c.s.transport.engine.Loops()[0].Run(t.look) {
-		go t.look() // Close waits for it
+func (t *queueEntry) call() { t.c.s.runOnLoop(t.look) }
+
+// runOnLoop has a waiter's function called soon.
+func (s *Server) runOnLoop(f func()) {
+	if !s.transport.engine.Loops()[0].Run(f) {
+		go f() // Close waits for the waiter
 	}
 }
 

@@ -50,11 +50,11 @@ func (d *dialLimit) streamFreed() {
 // dialEnded adapts the limit. A dial within fast is never slow.
 func (d *dialLimit) dialEnded(took, fast time.Duration, ok bool) {
 	d.dialing--
-	d.last, d.unreachable = took, !ok
-	if !ok && d.failed != nil {
+	if !ok && !d.unreachable && d.failed != nil {
 		close(d.failed)
 		d.failed = nil
 	}
+	d.last, d.unreachable = took, !ok
 	if ok {
 		d.lastOpened = time.Now()
 		d.fastest = min(took, cmp.Or(time.Duration(dialDrift*float64(d.fastest)), took))
@@ -66,9 +66,9 @@ func (d *dialLimit) dialEnded(took, fast time.Duration, ok bool) {
 	}
 }
 
-// nextFailure returns a channel that is closed when the peer becomes unreachable; nil if it is so already.
+// nextFailure returns a channel that is closed the next time that the peer becomes unreachable.
 func (d *dialLimit) nextFailure() <-chan struct{} {
-	if d.failed == nil && !d.unreachable {
+	if d.failed == nil {
 		d.failed = make(chan struct{})
 	}
 	return d.failed

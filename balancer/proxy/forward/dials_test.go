@@ -148,3 +148,16 @@ func TestIdleStreamsAreKeptForRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestWaiterHearsOfASecondFailure(t *testing.T) {
+	d := dialLimit{limit: initialDials}
+	d.dialEnded(time.Millisecond, fastDial, false)
+	failed := d.nextFailure()
+	d.streamFreed()
+	d.dialEnded(time.Millisecond, fastDial, false)
+	select {
+	case <-failed:
+	default:
+		t.Error("a waiter that came while the peer was unreachable is not told")
+	}
+}
