@@ -3,6 +3,7 @@ package mesh
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -40,7 +41,8 @@ type attention struct {
 	pace signal[pace]
 	idle signal[bool] // see idle.go
 
-	endPauses context.CancelFunc // for good: a node that leaves waits for gossip
+	alertUntil atomic.Pointer[time.Time] // see StayAlert; nil = it was never called
+	endPauses  context.CancelFunc        // for good: a node that leaves waits for gossip
 }
 
 // signal is a value whose changes can be waited for.
@@ -77,16 +79,28 @@ func (s *signal[T]) set(value T) {
 // figures at once: the servers of an idle cluster would otherwise do little else than tell each other that they are idle. A peer that falls silent is noticed
 // after a second then. When the rest ends all peers are asked for a record at once.
 //
-// In a large cluster a node whose last report had no open connection asks for still fewer records.
+// In a large cluster a node asks for still fewer records, unless it is alert.
 func (m *Mesh) Rest(rests bool) {
 	switch {
 	case !rests:
+		m.StayAlert()
 		m.pace.set(paceEach)
-	case m.isSmall() || m.facts.load.Load().Connections > 0:
+	case m.isSmall() || m.isAlert():
 		m.pace.set(paceRest)
 	default:
 		m.pace.set(paceRare)
 	}
+}
+
+// alertTime is as long as unused streams to peers are kept: a cut must close them before a request is written to one.
+const alertTime = 30 * time.Second
+
+// StayAlert says that something depends on a cut or a failure being noticed within seconds, though the node may rest. That holds for 30 s.
+func (m *Mesh) StayAlert() { m.alertUntil.Store(new(time.Now().Add(alertTime))) }
+
+func (m *Mesh) isAlert() bool {
+	until := m.alertUntil.Load()
+	return until != nil && time.Now().Before(*until)
 }
 
 // Followed reports whether a peer wants each record of this node as it is made.

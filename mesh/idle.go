@@ -41,7 +41,7 @@ func (k *keeper) gossipOwnLoad(now time.Time) {
 		last.repeats = loadRepeats
 	}
 	// All nodes repeat theirs at the same time, so that the records share packets.
-	if last.repeats == 0 && !now.Truncate(idleLoadInterval).After(last.at) {
+	if last.repeats == 0 && now.Truncate(idleLoadInterval).Equal(last.at.Truncate(idleLoadInterval)) {
 		return
 	}
 	*last = gossipedLoad{*own, now, max(0, last.repeats-1)}

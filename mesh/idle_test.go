@@ -123,7 +123,7 @@ func TestLoopsOfAnIdleMeshWait(t *testing.T) {
 	}
 }
 
-// In a large cluster only a node with open connections needs its streams to find a failure.
+// In a large cluster only an alert node needs its streams to find a failure.
 func TestStreamsOfALargeIdleMesh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
@@ -141,14 +141,17 @@ func TestStreamsOfALargeIdleMesh(t *testing.T) {
 		if n := count(); n != 1 {
 			t.Errorf("an idle node heard %d records in 10 s", n)
 		}
-		reader.Report(mesh.Load{AppliedIndex: 1, Connections: 1})
+		reader.StayAlert()
 		reader.Rest(true)
 		if n := count(); n < 19 || n > 21 {
-			t.Errorf("a node with an open connection heard %d records in 10 s", n)
+			t.Errorf("an alert node heard %d records in 10 s", n)
 		}
-		reader.Report(mesh.Load{AppliedIndex: 1})
+		<-time.After(20 * time.Second)
 		reader.Rest(true)
 		<-time.After(time.Second)
+		if n := count(); n > 2 { // gossip may bring one
+			t.Errorf("30 s later it heard %d records in 10 s", n)
+		}
 		sender.Report(mesh.Load{AppliedIndex: 2})
 		w.eventually(3*time.Millisecond, "a change arrives", func() bool { return reader.Loads()["n1"].AppliedIndex == 2 })
 		if up, _ := reader.linked("n1"); len(up) != 1 {

@@ -80,7 +80,11 @@ func (p *pauser) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 // Both have less room than an empty packet, and do not wait.
 func (p *pauser) GetBroadcasts(overhead, limit int) [][]byte {
 	if limit == p.emptyPacket && p.queue.NumQueued() == 0 {
-		p.pause("gossip", p.ifSmall(idleGossipInterval))
+		interval := p.ifSmall(idleGossipInterval)
+		if p.mesh.isAlert() { // a late refutation would reset its connections
+			interval = probeInterval
+		}
+		p.pause("gossip", interval)
 	}
 	return p.delegate.GetBroadcasts(overhead, limit)
 }

@@ -7,6 +7,8 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/config/clock"
+	"meshnode/node/dataplane"
+	"meshnode/store/spec"
 )
 
 // reportEvery is how often this node's load record is made anew; gossip and the peer streams send the latest.
@@ -33,6 +35,9 @@ func (n *Node) keepReporting(ctx context.Context) {
 	for {
 		now := time.Now()
 		rests := n.plane.Balancer.Idle(now, restAfter, n.reportSoon)
+		if n.dependsOnLinks() {
+			n.cluster.Gossip.StayAlert()
+		}
 		n.cluster.Gossip.Rest(rests)
 		// Wider at once, narrower slowly, so that the streams to peers do not come and go with every burst.
 		wide = max(n.report(), wide*math.Pow(apertureDecay, float64(now.Sub(last))/float64(reportEvery)))
@@ -50,6 +55,15 @@ func (n *Node) keepReporting(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// dependsOnLinks reports whether this node must notice a cut link soon, also while it places nothing: to reset connections, to give up a
+// floating address, or to take its instance of a service out of the routing.
+func (n *Node) dependsOnLinks() bool {
+	state := n.cluster.State()
+	hasCheck := func(_ *spec.Cluster, app spec.App) bool { return app.Service.Serves != "" }
+	return n.plane.Proxy.Stats().Open > 0 || dataplane.HasPeerStreams(n.plane) ||
+		state.Setting(spec.SettingAddress) != "" || len(n.services.In(state, hasCheck)) > 0
 }
 
 // reportSoon has the record made anew at once: a worker became ready or is no longer, or somebody is to hear of it.

@@ -76,6 +76,9 @@ func AwaitPeerStreams(ctx context.Context, p *Plane) (left int64) {
 	return p.requests.peerStreams.Load()
 }
 
+// HasPeerStreams reports whether other servers have request streams open to this one.
+func HasPeerStreams(p *Plane) bool { return p.requests.peerStreams.Load() > 0 }
+
 // Marks are the workers that a successor may not take for drained.
 type Marks struct {
 	plane *Plane

@@ -49,10 +49,10 @@ func TestLargeClusters(t *testing.T) {
 func (c *large) run() {
 	c.begin()
 	c.deploy()
-	time.Sleep(settle + 20*time.Second) // gossip repeats the last change for that long
-	idle := c.look("idle", 30*time.Second)
-	if all := 100 * float64(runtime.NumCPU()); idle > all/2 {
-		c.row("under load", "not measured: idle, they take %.0f %% of this machine", 100*idle/all)
+	time.Sleep(settle + 30*time.Second) // servers stay alert for that long after the last change
+	c.look("idle", time.Minute)         // they exchange their state once in that time
+	if c.size > serversPerCPU*runtime.NumCPU() {
+		c.row("under load", "not measured: this machine has too few processors")
 	} else {
 		c.measure(fmt.Sprintf("%d requests/s of 10 ms, through all", 4*c.size), c.doors(c.size, 4))
 		c.measure("150 requests/s of 10 ms, all through one", c.doors(1, 150))
@@ -61,6 +61,9 @@ func (c *large) run() {
 	c.death(c.leader())
 	c.join()
 }
+
+// serversPerCPU is how many fit on one processor while each of them has clients.
+const serversPerCPU = 10
 
 // settle is how long servers are left alone before they are looked at.
 const settle = 5 * time.Second
@@ -169,8 +172,8 @@ func (c *large) measure(what string, o *load.Options) {
 	}
 }
 
-// look notes what the servers use in a span of time, and returns the processor time of all, in % of one core.
-func (c *large) look(what string, span time.Duration) float64 {
+// look notes what the servers use in a span of time.
+func (c *large) look(what string, span time.Duration) {
 	begun := time.Now()
 	before, client := c.l.Traffic()
 	used := make([]time.Duration, len(c.nodes))
@@ -201,7 +204,6 @@ func (c *large) look(what string, span time.Duration) float64 {
 	c.row(what+": processor time of a server, % of a core", "%s; all together %.0f", spread(cpu), mean(cpu)*size)
 	c.row(what+": memory of a server, MB", "resident %s, shared parts divided %s", spread(rss), spread(pss))
 	c.row(what+": open files of a server; load streams that it reads", "%s; %s", spread(files), spread(links))
-	return mean(cpu) * size
 }
 
 // spread is the mean of figures, and the least and the most.
