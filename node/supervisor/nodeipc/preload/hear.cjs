@@ -3,6 +3,7 @@
 const { accepts } = require('./accepts.cjs');
 const { drain, part, came, end } = require('./leave.cjs');
 const counter = require('./count.cjs');
+const { actAsTCP } = require('./pair.cjs');
 const { share } = require('./requests.cjs');
 const { ours } = require('./words.cjs');
 
@@ -23,6 +24,7 @@ function hear(message, handle, send, reporter) {
   if (handle && message.act === 'newconn' && message.remote) {
     const { address, port, family } = message.remote;
     came(handle);
+    if (!handle.getsockname) actAsTCP(handle, message.key);
     handle.getpeername = (out) => {
       out.address = address;
       out.port = port;
