@@ -33,7 +33,9 @@ func newMemberLog(logger hclog.Logger) *log.Logger {
 // Write implements io.Writer: b is one line. It never fails.
 func (m *memberLog) Write(b []byte) (int, error) {
 	// Its warnings tell of single packets; what became of a member is said by whoever watches the members.
-	if !bytes.HasPrefix(b, []byte("[ERR")) && !m.log.IsDebug() {
+	// Only Close cancels a dial, and an idle node always has one waiting.
+	canceled := bytes.HasSuffix(bytes.TrimSpace(b), []byte(" canceled"))
+	if (canceled || !bytes.HasPrefix(b, []byte("[ERR"))) && !m.log.IsDebug() {
 		return len(b), nil
 	}
 	m.mu.Lock()

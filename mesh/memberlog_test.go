@@ -33,3 +33,12 @@ func TestMemberlistLogsWithLevelsAndBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestCanceledDialIsNoError(t *testing.T) {
+	var buf bytes.Buffer
+	l := newMemberLog(hclog.New(&hclog.LoggerOptions{Output: &buf, Level: hclog.Info}))
+	l.Print("[ERR] memberlist: Push/Pull with s8 failed: dial tcp 10.0.0.8:7946: operation was canceled")
+	if buf.Len() > 0 {
+		t.Error(buf.String())
+	}
+}
