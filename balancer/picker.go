@@ -369,8 +369,8 @@ func (p *Picker) Changed() <-chan struct{} {
 	return p.changed
 }
 
-// OnChange is Changed for one caller without a goroutine: the next change calls f, once. f must not block, nor call the picker.
-func (p *Picker) OnChange(f func()) {
+// OnChange is Picker.Changed for one caller without a goroutine: the next change calls f, once. f must not block, nor call the picker.
+func OnChange(p *Picker, f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.onChange = f

@@ -24,8 +24,8 @@ const (
 // pauser slows memberlist's three loops, whose intervals are fixed at its start. Each loop calls out of memberlist without a lock, and
 // waits there.
 type pauser struct {
-	*delegate
-	*transport
+	memberlist.Delegate
+	memberlist.NodeAwareTransport
 	mesh        *Mesh
 	ended       <-chan struct{}
 	emptyPacket int                         // the room in a packet of the gossip loop that has no message yet
@@ -36,7 +36,7 @@ type pauser struct {
 func slowWhileIdle(c *memberlist.Config, m *Mesh, paused func(string, time.Duration)) {
 	var pauses context.Context
 	pauses, m.endPauses = context.WithCancel(m.ctx)
-	p := &pauser{c.Delegate.(*delegate), m.transport, m, pauses.Done(), c.UDPBufferSize - compoundHeader, paused}
+	p := &pauser{c.Delegate, m.transport, m, pauses.Done(), c.UDPBufferSize - compoundHeader, paused}
 	if c.EncryptionEnabled() {
 		p.emptyPacket -= encryptionOverhead
 	}
@@ -79,20 +79,20 @@ func (p *pauser) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 // GetBroadcasts implements memberlist.Delegate. Probes ask too, and so does the gossip loop when memberlist has messages of its own.
 // Both have less room than an empty packet, and do not wait.
 func (p *pauser) GetBroadcasts(overhead, limit int) [][]byte {
-	if limit == p.emptyPacket && p.queue.NumQueued() == 0 {
+	if limit == p.emptyPacket && p.mesh.queue.NumQueued() == 0 {
 		interval := p.ifSmall(idleGossipInterval)
 		if p.mesh.isAlert() { // a late refutation would reset its connections
 			interval = probeInterval
 		}
 		p.pause("gossip", interval)
 	}
-	return p.delegate.GetBroadcasts(overhead, limit)
+	return p.Delegate.GetBroadcasts(overhead, limit)
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport. A probe by TCP has less time than an exchange of state.
 func (p *pauser) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	if timeout == streamTimeout && !p.isJoining(a.Addr) {
+	if timeout == streamTimeout && !p.mesh.transport.isJoining(a.Addr) {
 		p.pause("pushPullNode", idleExchangeInterval)
 	}
-	return p.transport.DialAddressTimeout(a, timeout)
+	return p.NodeAwareTransport.DialAddressTimeout(a, timeout)
 }

@@ -83,7 +83,6 @@ func newExtraRoutes(board *primaries.Board, runner *tasks.Runner) extraRoutes {
 
 // reporting is what keepReporting goes by.
 type reporting struct {
-	services  spec.Selection // the apps with a check of whether an instance serves
 	sampler   *load.Sampler
 	insights  *control.Insights
 	reports   chan struct{} // wakes it

@@ -31,11 +31,12 @@ const apertureDecay = 0.98
 func (n *Node) keepReporting(ctx context.Context) {
 	t := time.NewTimer(reportEvery)
 	defer t.Stop()
+	var services spec.Selection
 	wide, last := 0.0, time.Now()
 	for {
 		now := time.Now()
 		rests := n.plane.Balancer.Idle(now, restAfter, n.reportSoon)
-		if n.dependsOnLinks() {
+		if dependsOnLinks(n, &services) {
 			n.cluster.Gossip.StayAlert()
 		}
 		n.cluster.Gossip.Rest(rests)
@@ -59,11 +60,11 @@ func (n *Node) keepReporting(ctx context.Context) {
 
 // dependsOnLinks reports whether this node must notice a cut link soon, also while it places nothing: to reset connections, to give up a
 // floating address, or to take its instance of a service out of the routing.
-func (n *Node) dependsOnLinks() bool {
+func dependsOnLinks(n *Node, services *spec.Selection) bool {
 	state := n.cluster.State()
 	hasCheck := func(_ *spec.Cluster, app spec.App) bool { return app.Service.Serves != "" }
 	return n.plane.Proxy.Stats().Open > 0 || dataplane.HasPeerStreams(n.plane) ||
-		state.Setting(spec.SettingAddress) != "" || len(n.services.In(state, hasCheck)) > 0
+		state.Setting(spec.SettingAddress) != "" || len(services.In(state, hasCheck)) > 0
 }
 
 // reportSoon has the record made anew at once: a worker became ready or is no longer, or somebody is to hear of it.

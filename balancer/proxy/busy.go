@@ -22,9 +22,8 @@ type busyQueue struct {
 	timer *time.Timer // for the first one's deadline
 }
 
-// placeIncoming gives a peer's connection to a worker, behind those that wait already. It does not block.
-func (s *Server) placeIncoming(c *conn) {
-	b := &s.transport.busy
+// place gives a peer's connection to a worker, behind those that wait already. It does not block.
+func (b *busyQueues) place(c *conn) {
 	b.mu.Lock()
 	if q := b.byApp[c.picker]; q != nil {
 		q.conns = append(q.conns, c)
@@ -39,7 +38,7 @@ func (s *Server) placeIncoming(c *conn) {
 	switch {
 	case queued:
 	case busy:
-		s.later(c)
+		c.s.later(c)
 	default:
 		c.giveIncoming(r, err)
 	}
@@ -60,7 +59,7 @@ func (b *busyQueues) open(c *conn) bool {
 }
 
 // call has the queue look soon. It may be called from anywhere.
-func (q *busyQueue) call() { q.s.runOnLoop(q.look) }
+func (q *busyQueue) call() { q.s.transport.runOnLoop(q.look) }
 
 // look places as many connections as the workers take, and refuses those whose time is over.
 func (q *busyQueue) look() {
@@ -71,7 +70,7 @@ func (q *busyQueue) look() {
 			return
 		}
 		c := q.conns[0]
-		q.app.OnChange(q.call) // before the pick, so that no change between the two is missed
+		balancer.OnChange(q.app, q.call) // before the pick, so that no change between the two is missed
 		r, err := c.pick(nil)
 		if left := time.Until(c.until); errors.Is(err, balancer.ErrBusy) && left > 0 && !q.s.isClosing() {
 			q.timer.Reset(left)
@@ -82,7 +81,7 @@ func (q *busyQueue) look() {
 		last := len(q.conns) == 0
 		if last {
 			q.timer.Stop()
-			q.app.OnChange(nil)
+			balancer.OnChange(q.app, nil)
 			delete(b.byApp, q.app)
 		}
 		b.mu.Unlock()

@@ -27,7 +27,7 @@ func (s *Server) incoming(in *forward.Incoming) {
 		c.refuse(errNoRoom)
 		return
 	}
-	s.placeIncoming(c)
+	s.transport.busy.place(c)
 }
 
 // giveIncoming follows the pick for a peer's connection, and does not block.

@@ -84,11 +84,11 @@ type queueEntry struct {
 }
 
 // call has it look soon whether there is room. It may be called from anywhere, and as often as one likes.
-func (t *queueEntry) call() { t.c.s.runOnLoop(t.look) }
+func (t *queueEntry) call() { t.c.s.transport.runOnLoop(t.look) }
 
 // runOnLoop has a waiter's function called soon.
-func (s *Server) runOnLoop(f func()) {
-	if !s.transport.engine.Loops()[0].Run(f) {
+func (t *transport) runOnLoop(f func()) {
+	if !t.engine.Loops()[0].Run(f) {
 		go f() // Close waits for the waiter
 	}
 }

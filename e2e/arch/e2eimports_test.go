@@ -57,7 +57,7 @@ var e2eTable = map[string][]uses{
 	"e2e/bench/front": {
 		{"e2e/bench/contender", "finds processes and runs command lines"},
 	},
-	"e2e/bench/contender": nil, // drives meshnode and PM2 through their command lines
+	"e2e/bench/contender": {{sysUnix, "the exact CPU time of a process"}},
 	"e2e/bench/load":      nil, // plain HTTP on plain connections
 	"e2e/demo":            nil, // uses meshnode as an operator does, through the command line
 	"e2e/demo/goapp":      nil, // its app where there is no Node.js

@@ -20,13 +20,18 @@ var (
 	errBroken  = errors.New("the stream broke before an answer")
 )
 
-// Client is a connection that a peer is asked to take.
-type Client interface {
-	Preamble() handshake.Preamble
+// Peeker looks at what a client has sent, and leaves it in the socket.
+type Peeker interface {
 	// FirstWords copies the client's first bytes to buf and returns them, if they are safe to send twice.
 	FirstWords(buf []byte) []byte
 	// HasRequest reports whether the client has sent all that a server needs to respond.
 	HasRequest() bool
+}
+
+// Client is a connection that a peer is asked to take.
+type Client interface {
+	Peeker
+	Preamble() handshake.Preamble
 	// Slow is called when the peer takes longer than usual. unasked means that the request still waits for a stream.
 	Slow(unasked bool)
 	// Heard is called with the peer's first answer. bare means that no bytes of the client went with the request.

@@ -87,11 +87,12 @@ func (c *Channel) writeOffer(key string, fd int, n Note) error {
 }
 
 func appendString(b []byte, text string) []byte {
-	if plainKey(text) {
-		return append(append(append(b, '"'), text...), '"')
+	if !plainKey(text) {
+		if quoted, err := json.Marshal(text); err == nil { // every string can be encoded
+			return append(b, quoted...)
+		}
 	}
-	quoted, _ := json.Marshal(text) // every string can be encoded
-	return append(b, quoted...)
+	return append(append(append(b, '"'), text...), '"')
 }
 
 // plainKey reports whether a key stands in JSON as it is.
