@@ -9,7 +9,7 @@ import (
 func TestSocketPairActsAsTCP(t *testing.T) {
 	for key, want := range map[string]string{
 		"null:3000:4": "127.0.0.1 3000 IPv4", "10.0.0.5:80:4": "10.0.0.5 80 IPv4",
-		"::1:8080:6": "::1 8080 IPv6", ":::81:6": "127.0.0.1 81 IPv4",
+		"null:0:4:0": "127.0.0.1 0 IPv4", "::1:8080:6": "::1 8080 IPv6", ":::81:6": "127.0.0.1 81 IPv4",
 	} {
 		out, err := runScript(t, `
 			const net = require('net'), { hear } = require('./preload/hear.cjs');

@@ -5,9 +5,10 @@ const { Socket, isIP } = require('net');
 const paired = Symbol('meshnode'); // on a handle
 const addresses = new Map(); // by listener key
 
-// findAddress returns where a listener is. Its key is host:port:family. As behind any proxy, one on all addresses is reached by loopback.
+// findAddress returns where a listener is. Its key is host:port:family, with an index for port 0.
+// As behind any proxy, one on all addresses is reached by loopback.
 function findAddress(key) {
-  const [, host, port] = /^(.*):(\d+):\d$/.exec(key) ?? [];
+  const [, host, port] = /^(.*?):(\d+):[46](:\d+)?$/.exec(key) ?? [];
   const address = isIP(host) && host !== '0.0.0.0' && host !== '::' ? host : '127.0.0.1';
   return { address, port: Number(port), family: `IPv${isIP(address)}` };
 }
