@@ -8,6 +8,9 @@ import (
 	"meshnode/balancer"
 )
 
+// stallLook is how often a queue looks without a change: a worker counts as stalled by time alone, and others get its share then.
+const stallLook = 20 * time.Millisecond
+
 // busyQueues hold the connections of peers while the windows of an app's workers are full. Only the first of an app looks for a worker,
 // on the relay's loop. All may wait equally long, so the first is also the first to give up.
 type busyQueues struct {
@@ -19,7 +22,7 @@ type busyQueue struct {
 	s     *Server
 	app   *balancer.Picker
 	conns []*conn
-	timer *time.Timer // for the first one's deadline
+	timer *time.Timer
 }
 
 // place gives a peer's connection to a worker, behind those that wait already. It does not block.
@@ -53,7 +56,7 @@ func (b *busyQueues) open(c *conn) bool {
 	if b.byApp == nil {
 		b.byApp = make(map[*balancer.Picker]*busyQueue)
 	}
-	b.byApp[q.app], q.timer = q, time.AfterFunc(lookAgain, q.call)
+	b.byApp[q.app], q.timer = q, time.AfterFunc(stallLook, q.call)
 	q.call() // a change may have come since the pick
 	return true
 }
@@ -73,7 +76,7 @@ func (q *busyQueue) look() {
 		balancer.OnChange(q.app, q.call) // before the pick, so that no change between the two is missed
 		r, err := c.pick(nil)
 		if left := time.Until(c.until); errors.Is(err, balancer.ErrBusy) && left > 0 && !q.s.isClosing() {
-			q.timer.Reset(left)
+			q.timer.Reset(min(left, stallLook))
 			b.mu.Unlock()
 			return
 		}

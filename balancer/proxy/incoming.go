@@ -37,7 +37,7 @@ func (c *conn) giveIncoming(r balancer.PickResult, err error) {
 		c.refuse(err)
 	case w != nil && w.Passes():
 		s.handOffPair(c, r, w)
-	case w != nil && !w.Passes() && c.nearby(r, w):
+	case w != nil && c.nearby(r, w):
 	case !s.start(func() { c.giveOrPlace(r) }):
 		r.Done(balancer.DoneInfo{Now: time.Now(), Refused: true})
 		c.refuse(ErrClosed)

@@ -104,11 +104,13 @@ func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, erro
 	if !requested && len(turn) == 0 {
 		defer time.AfterFunc(requestDelay, func() { p.promote(to, turn, w) }).Stop()
 	}
-	for due, closing := d.Until, false; ; {
-		failed := to.nextFailure()
+	for due, closing, failed := d.Until, false, to.nextFailure(); ; {
 		p.mu.Unlock()
 		select {
 		case <-failed:
+			p.mu.Lock()
+			failed = to.nextFailure() // first, so that none is missed
+			p.mu.Unlock()
 			w.peerFailed()
 			p.mu.Lock()
 			continue

@@ -143,7 +143,8 @@ func (q *Request) peerFailed() {
 // checkTime applies the time limit of the current state.
 func (q *Request) checkTime() {
 	q.mu.Lock()
-	unreachable := slices.Contains(q.pool.Unreachable(), q.peer) // under the lock, so that peerFailed cannot come in between
+	// Under the lock, so that peerFailed cannot come in between.
+	unreachable := q.state == waiting && slices.Contains(q.pool.Unreachable(), q.peer)
 	state, stream, left := q.state, q.stream, time.Until(q.until)
 	var slow, expired bool
 	switch {
