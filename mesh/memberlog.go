@@ -33,7 +33,7 @@ func newMemberLog(logger hclog.Logger) *log.Logger {
 // Write implements io.Writer: b is one line. It never fails.
 func (m *memberLog) Write(b []byte) (int, error) {
 	// Its warnings tell of single packets; what became of a member is said by whoever watches the members.
-	// Only Close cancels a dial, and an idle node always has one waiting.
+	// An idle node always has a dial waiting, which is canceled when either side leaves.
 	canceled := bytes.HasSuffix(bytes.TrimSpace(b), []byte(" canceled"))
 	if (canceled || !bytes.HasPrefix(b, []byte("[ERR"))) && !m.log.IsDebug() {
 		return len(b), nil

@@ -3,6 +3,7 @@ package mesh
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -93,6 +94,9 @@ func (p *pauser) GetBroadcasts(overhead, limit int) [][]byte {
 func (p *pauser) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if timeout == streamTimeout && !p.mesh.transport.isJoining(a.Addr) {
 		p.pause("pushPullNode", idleExchangeInterval)
+		if slices.ContainsFunc(p.mesh.Members(), func(m Member) bool { return m.Name == a.Name && !m.Status.Up() }) {
+			return nil, context.Canceled // it has gone meanwhile, which is no error to log
+		}
 	}
 	return p.NodeAwareTransport.DialAddressTimeout(a, timeout)
 }

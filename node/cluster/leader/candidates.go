@@ -41,6 +41,7 @@ func (l *Leader) eachChange(ctx context.Context, wake chan<- struct{}) {
 	if l.cluster.Members() == nil {
 		return // gossip is not open yet: the loop looks again by the clock
 	}
+	l.cluster.Gossip.StayAlert() // a new leader gives votes away, and must know who is silent
 	changes := l.cluster.Gossip.Watch(ctx)
 	for {
 		select {
