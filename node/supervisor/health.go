@@ -231,13 +231,12 @@ func (p *process) dial(ctx context.Context) (net.Conn, error) {
 	}
 	f := os.NewFile(uintptr(fds[0]), "health")
 	defer f.Close() // FileConn duplicates
-	err = p.Channel.OfferWith(listens[0].Key, fds[1], nodeipc.Note{Remote: checkClient, Check: true}, func(nodeipc.Outcome) {})
+	// Apps read the addresses of every connection, and a socket pair has none.
+	note := nodeipc.Note{Remote: netip.MustParseAddrPort("127.0.0.1:0"), Check: true}
+	err = p.Channel.OfferWith(listens[0].Key, fds[1], note, func(nodeipc.Outcome) {})
 	unix.Close(fds[1])
 	if err != nil {
 		return nil, err
 	}
 	return net.FileConn(f)
 }
-
-// checkClient is where a check seems to come from. Apps read the addresses of every connection, and a socket pair has none.
-var checkClient = netip.MustParseAddrPort("127.0.0.1:0")
