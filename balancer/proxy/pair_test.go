@@ -17,25 +17,28 @@ func TestBurstOfRequestsToWorkersThatTakeSockets(t *testing.T) {
 	echo := func(c net.Conn) { _, _ = io.Copy(c, c) } // the client compares
 	var refused atomic.Int64
 	far.workers(b.passing("w1", accepts, echo), b.passing("w2", func() Outcome { refused.Add(1); return Refused }, echo))
-	clients := make([]*net.TCPConn, 300)
-	for i := range clients {
-		clients[i] = door.connect()
-		if _, err := clients[i].Write([]byte(page)); err != nil {
-			t.Fatal(err)
+	for range 2 { // the first request on a stream goes without the client's bytes
+		door.bal.SetLink("far", false) // so that all have spoken before they are placed
+		clients := make([]*net.TCPConn, 150)
+		for i := range clients {
+			clients[i] = door.connect()
+			if _, err := clients[i].Write([]byte(page)); err != nil {
+				t.Fatal(err)
+			}
 		}
+		door.hears("far")
+		for i, c := range clients {
+			if err := c.CloseWrite(); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := io.ReadAll(c); err != nil || string(got) != page {
+				t.Fatalf("client %d: got %q, %v", i, got, err)
+			}
+			c.Close()
+		}
+		door.idle()
+		far.idle()
 	}
-	door.hears("far")
-	for i, c := range clients {
-		if err := c.CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := io.ReadAll(c); err != nil || string(got) != page {
-			t.Fatalf("client %d: got %q, %v", i, got, err)
-		}
-		c.Close()
-	}
-	door.idle()
-	far.idle()
 	if refused.Load() == 0 || door.listener().options.speaksFirst.row.Load() == 0 {
 		t.Errorf("%d offers were refused, or no request went with its question", refused.Load())
 	}
