@@ -28,7 +28,7 @@ func TestProxyTables(t *testing.T) {
 		r := result{Job: j, Figures: map[string]float64{"keep_front_rel": 1.5, "kb_each": 3, "new_own_us": 1, "new_workers_us": 9, "keep_own_us": 1, "keep_workers_us": 1},
 			Load: &load.Report{Sent: 10, Latency: load.Latency{P99: 20}}}
 		if j.Name == toNode {
-			r.Figures["keep_servers_us"], r.Figures["new_front_us"] = 20, 100
+			r.Figures["new_servers_us"], r.Figures["new_front_us"] = 20, 100
 			r.Figures["new_back_us"] = pick(j.Contender == meshnode, 50.0, 0)
 		}
 		if j.Contender == caddy {
@@ -37,11 +37,11 @@ func TestProxyTables(t *testing.T) {
 		all = append(all, r)
 	}
 	text := proxyTables(all)
-	if n, want := strings.Count(text, "\n| "), len(all)+6+2*14; n != want { // six fronts of Node.js stand in two of the 14 tables
+	if n, want := strings.Count(text, "\n| "), len(all)+6+2*15; n != want { // six fronts of Node.js stand in two of the 15 tables
 		t.Errorf("%d rows, want %d:\n%s", n, want, text)
 	}
 	for _, want := range []string{"apt-get install caddy", "| meshnode, round robin | ", "| haproxy tls | 1.50 |",
-		"| meshnode | 20.0 | 1.00 | 150 | 1.50 |"} {
+		"| meshnode | 150 | 1.50 | 20 |"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in:\n%s", want, text)
 		}
