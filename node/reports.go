@@ -36,7 +36,7 @@ func (n *Node) keepReporting(ctx context.Context) {
 	for {
 		now := time.Now()
 		rests := n.plane.Balancer.Idle(now, restAfter, n.reportSoon)
-		if dependsOnLinks(n, &services) {
+		if rests && dependsOnLinks(n, &services) { // a node that does not rest is alert anyway
 			n.cluster.Gossip.StayAlert()
 		}
 		n.cluster.Gossip.Rest(rests)

@@ -20,6 +20,7 @@ var controlTable = map[string][]uses{
 		{hclog, handedLogger},
 	},
 	"node/control/monitor": {
+		{"node/config/clock", "all servers take their steps at the same time"},
 		{"balancer/stats", "counts of requests"},
 		{"balancer/proxy/sockdiag", "which connections wait"},
 		{"mesh", "members"},

@@ -89,7 +89,7 @@ func TestWaitingForADial(t *testing.T) {
 func TestRequestsPassSilentClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Options{Dial: func(context.Context, string) (net.Conn, error) {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // a handshake, on the bubble's clock
 			return &net.TCPConn{}, nil
 		}})
 		connect := func(w waiter) time.Duration {

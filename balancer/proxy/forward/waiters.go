@@ -60,7 +60,7 @@ func (w *waiters) areInTheWay() bool {
 
 // nextForStream is next for one of so many idle streams, after takesOneOf.
 func (w *waiters) nextForStream(idle int) chan *stream {
-	if idle > w.reserve() || len(w.requested) == 0 {
+	if idle > w.reserve() {
 		return w.next()
 	}
 	return pop(&w.requested)

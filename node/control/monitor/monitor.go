@@ -13,6 +13,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/config/clock"
 	"meshnode/node/dataplane"
 	"meshnode/node/host/load"
 	"meshnode/node/telemetry/history"
@@ -85,7 +86,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-time.After(time.Until(time.Now().Truncate(history.Step).Add(history.Step))):
+	case <-time.After(clock.UntilTick(history.Step)):
 	}
 	tick := time.NewTicker(history.Step)
 	defer tick.Stop()
