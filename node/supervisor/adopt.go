@@ -35,6 +35,7 @@ type record struct {
 	stage
 	Serving *serves.State   `json:"serving,omitempty"` // nil unless its serves check lets it have connections
 	Listens []nodeipc.Query `json:"listens,omitempty"`
+	Denied  []nodeipc.Query `json:"denied,omitempty"` // ports that another program held when the worker asked for them
 	User    int             `json:"user"`
 	Lines   [2][]byte       `json:"lines"` // the beginnings of lines of output whose ends were not read
 	// Root is what is to be known of the channel that the started process inherited, where it was handed over in good order. Processes below
@@ -51,6 +52,8 @@ type stage struct {
 	Reports  bool `json:"reports,omitempty"` // it reports its load
 
 	Opened time.Duration `json:"opened,omitempty"` // how long it took to listen
+
+	Replacing uint64 `json:"replacing,omitempty"` // as in Status, when it was retired
 }
 
 func (r record) encode() (json.RawMessage, error) {
@@ -296,10 +299,12 @@ func (s *slot) adoptProcesses() []slotAction {
 		} else if r.Ready {
 			phase, s.lastReady = workerServing, p
 		}
-		e.workers = append(e.workers, adoptedWorker{describeWorker(p, phase), r.Restarts, r.Finished})
+		e.workers = append(e.workers, adoptedWorker{describeWorker(p, phase), r.Restarts, r.Finished, r.Replacing})
 	}
-	defer s.storeStatus()
-	return s.advance(e)
+	actions := s.advance(e)
+	s.latest.Store(s.processes[s.state.main.id])
+	s.storeStatus()
+	return actions
 }
 
 func (s *slot) watchAdopted() {

@@ -19,33 +19,32 @@ import (
 // A Node.js worker may find its port held by a program that is none of ours, most often the one that served before the move. Its app logs the error and goes
 // on, ends in order, or crashes; all three serve nobody. So the port is watched, and the worker started again once it is free.
 
-// held is what a worker was not given.
-type held struct {
-	mu    sync.Mutex
-	asked []nodeipc.Query
-}
-
-// deny takes in the answer to a listen call.
-func (h *held) deny(q nodeipc.Query, reply nodeipc.Reply) {
-	if q.UDP() || q.Port <= 0 {
+// noteDenial remembers a TCP port that the worker was refused, until it gets it. It is in the record, because the worker does not ask
+// again after an upgrade.
+func (p *process) noteDenial(q nodeipc.Query, reply nodeipc.Reply) {
+	denied := reply.Errno == -int(syscall.EADDRINUSE)
+	same := func(other nodeipc.Query) bool { return other.Key == q.Key }
+	if q.UDP() || q.Port <= 0 || denied == slices.ContainsFunc(p.record().Denied, same) {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.asked = slices.DeleteFunc(h.asked, func(o nodeipc.Query) bool { return o.Key == q.Key })
-	if reply.Errno == -int(syscall.EADDRINUSE) && len(h.asked) < maxOwn {
-		h.asked = append(h.asked, q)
-	}
+	p.note(func(r *record) {
+		r.Denied = slices.DeleteFunc(slices.Clone(r.Denied), same)
+		if denied && len(r.Denied) < maxOwn {
+			r.Denied = append(r.Denied, q)
+		}
+	})
 }
 
 // stranded is the port that a worker which listens on nothing was not given.
 func (p *process) stranded() (q nodeipc.Query, ok bool) {
-	p.held.mu.Lock()
-	defer p.held.mu.Unlock()
-	if p.listened() || len(p.held.asked) == 0 {
+	if p.listened() {
 		return q, false
 	}
-	return p.held.asked[0], true
+	denied := p.record().Denied
+	if len(denied) == 0 {
+		return q, false
+	}
+	return denied[0], true
 }
 
 // freed reports whether the worker would be given the port now. For a moment it is said to listen on it: the node opens the port at once, and clients wait there.

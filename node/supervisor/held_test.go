@@ -89,3 +89,17 @@ func (r *router) answer(q nodeipc.Query) nodeipc.Reply {
 	}
 	return nodeipc.Reply{Address: "127.0.0.1", Port: q.Port, Data: q.Data}
 }
+
+func TestWorkerGetsAFreedPortAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.r.refuse.Store(true)
+	s := b.node(1, `require('http').createServer().on('error', () => setInterval(() => {}, 1000)).listen(3000)`)
+	s.Undecided = true
+	b.start(s, StartFirst)
+	denied := b.until("a report of the held port", func(s Status) bool { return strings.Contains(s.Error, "port 3000 is held by ") })
+	b.succeed(func() { b.r.refuse.Store(false) })
+	if st := b.ready(1); st.PID == denied.PID {
+		t.Errorf("the worker without a port counts as ready: %+v", st)
+	}
+}

@@ -22,7 +22,6 @@ type rise struct {
 	excused atomic.Bool  // its own word is not waited for any more
 	asked   atomic.Bool  // it asked over its channel for a TCP port
 	reports atomic.Bool  // it reports its load
-	held    held         // ports that it was not given
 }
 
 // observe follows how the worker comes up, until dead.

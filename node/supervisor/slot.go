@@ -155,13 +155,13 @@ func (s *slot) recordExit(p *process) exitEvent {
 }
 
 func (s *slot) storeStatus() {
-	status := s.state.status
+	status := s.state.visibleStatus()
 	s.status.Store(&status)
 }
 
 // publish wakes the planner only for a change: the planner answers each with commands, and these must not wake it again.
 func (s *slot) publish() {
-	if !reflect.DeepEqual(s.status.Load(), &s.state.status) {
+	if !reflect.DeepEqual(s.snapshot(), s.state.visibleStatus()) {
 		s.storeStatus()
 		s.sup.poke()
 	}

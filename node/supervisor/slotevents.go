@@ -49,7 +49,7 @@ func (c stopCommand) apply(t *transition) {
 		t.do(killAction{t.cancelled})
 	}
 	wasStopping := t.phase == phaseStopping
-	t.phase, t.pending, t.restartAt = phaseStopping, nil, time.Time{}
+	t.phase, t.pending, t.postponed, t.restartAt = phaseStopping, nil, nil, time.Time{}
 	switch {
 	case t.main.phase == workerAbsent:
 	case c.halt && (wasStopping || t.main.phase == workerTerminating):
@@ -196,6 +196,7 @@ type adoptedWorker struct {
 	workerState // workerStarting, workerServing or workerTerminating
 	restarts    int
 	finished    uint64
+	replacing   uint64 // the release that waits for its exit; 0 = none
 }
 
 func (e adoptEvent) apply(t *transition) {
@@ -216,6 +217,7 @@ func (e adoptEvent) apply(t *transition) {
 	switch main.phase {
 	case workerAbsent:
 		t.phase, t.status.State, shown = phaseStopping, StateDraining, draining
+		t.status.Replacing = draining.replacing // clients wait for that release; the planner starts it when the slot has ended
 	case workerStarting:
 		t.phase, t.status.State, t.main.deadline = phaseStarting, StateStarting, t.now.Add(main.spec.Times.Listen)
 	default:

@@ -19,10 +19,13 @@ type slotSim struct {
 	exclusive bool
 	gone      bool // no worker can be routed
 	inspected inspectedEvent
+
+	unroutable map[string]bool // by ID: it has exited, and its exitEvent is still to come
 }
 
 func newSlotSim(t *testing.T) *slotSim {
-	return &slotSim{t: t, now: time.Unix(1e9, 0), live: map[string]bool{}, inspected: inspectedEvent{limit: 10 * time.Second}}
+	return &slotSim{t: t, now: time.Unix(1e9, 0), live: map[string]bool{}, unroutable: map[string]bool{},
+		inspected: inspectedEvent{limit: 10 * time.Second}}
 }
 
 func simSpec(release uint64, changes ...func(*Spec)) *Spec {
@@ -74,6 +77,7 @@ func (s *slotSim) perform(action slotAction) slotEvent {
 		if record("route", a.id, false); !s.gone {
 			return routedEvent(a)
 		}
+		s.unroutable[a.id] = true
 	case inspectAction:
 		e := s.inspected
 		e.id = a.id

@@ -245,9 +245,11 @@ type inspectedEvent struct {
 func (e inspectedEvent) apply(t *transition) {
 	w := t.worker(e.id)
 	took := t.now.Sub(w.startedAt)
+	checkDeadline := t.now.Add(max(w.spec.Times.Listen, time.Second)) // once it is up, it still has to pass its health check
 	switch {
 	case e.unhealthy:
 	case e.almostReady:
+		w.deadline = checkDeadline
 		return
 	case took < e.limit:
 		w.deadline = w.startedAt.Add(e.limit)
@@ -261,7 +263,7 @@ func (e inspectedEvent) apply(t *transition) {
 			t.do(logWarn("worker is slow to start", "worker", e.id, "reason", problem))
 		}
 		t.status.Error, t.status.Tail, t.status.Late = problem, e.tail, true
-		w.deadline = t.now.Add(max(w.spec.Times.Listen, time.Second)) // once it is up, it still has to pass its health check
+		w.deadline = checkDeadline
 		return
 	}
 	w.timedOut = true

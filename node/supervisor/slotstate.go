@@ -87,6 +87,15 @@ func (s *slotState) wantedRelease() uint64 {
 	return s.spec.Release
 }
 
+// visibleStatus is the status for the planner, which takes a start back only if it sees one.
+func (s *slotState) visibleStatus() Status {
+	status := s.status
+	if s.postponed != nil {
+		status.Replacing = s.postponed.spec.Release
+	}
+	return status
+}
+
 // isEmpty reports whether the slot has a spec and no worker.
 func (s *slotState) isEmpty() bool { return s.phase == phaseBackoff || s.phase == phaseInactive }
 

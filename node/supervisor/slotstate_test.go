@@ -64,6 +64,17 @@ func TestSlowFirstWorkerIsReportedAndNotKilled(t *testing.T) {
 	s.expect(phaseStarting, "kill w1")
 }
 
+func TestWorkerThatNeverSaysReadyMustPassItsHealthCheck(t *testing.T) {
+	s := runningSim(t)
+	s.inspected.almostReady = true
+	s.send(startCommand{spec: simSpec(2)})
+	s.pass(3 * time.Second)
+	s.expect(phaseReplacing, "spawn w2 of 2")
+	s.inspected.almostReady, s.inspected.unhealthy = false, true
+	s.pass(3 * time.Second)
+	s.expect(phaseReplacing, "kill w2")
+}
+
 func TestSuccessorTakesOverFromACrashedWorker(t *testing.T) {
 	s := runningSim(t)
 	s.send(startCommand{spec: simSpec(2)}, readyEvent{"w2"})
@@ -197,6 +208,7 @@ func TestSlotSurvivesAnyOrderOfEvents(t *testing.T) {
 func (s *slotSim) drawEvent(r *rand.Rand) slotEvent {
 	rarely := func() bool { return r.IntN(8) == 0 }
 	s.exclusive, s.gone, s.spawnErr, s.inspected.unhealthy = rarely(), rarely(), "", rarely()
+	s.inspected.almostReady = rarely()
 	if rarely() {
 		s.spawnErr = "no such file"
 	}
@@ -226,6 +238,11 @@ func (s *slotSim) findFault(before slotState) string {
 	for id, stopped := range s.live {
 		if !stopped && (s.worker(id) == nil || in(phaseStopping)) {
 			return id + " runs, and nothing will stop it"
+		}
+	}
+	for _, w := range []workerState{s.main, s.successor} {
+		if w.phase == workerStarting && !s.live[w.id] && w.deadline.IsZero() && !s.unroutable[w.id] {
+			return w.id + " starts without a deadline"
 		}
 	}
 	hasMain := s.main.phase != workerAbsent

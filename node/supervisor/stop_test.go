@@ -204,3 +204,32 @@ func TestRouterHearsOfASuccessorBeforeItIsStopped(t *testing.T) {
 		t.Errorf("router: %v", b.r.said())
 	}
 }
+
+func TestPlannerSeesAPostponedStart(t *testing.T) {
+	s := runningSim(t)
+	for _, c := range []struct {
+		command slotEvent
+		want    uint64
+	}{
+		{startCommand{spec: simSpec(2)}, 2}, {startCommand{spec: simSpec(3)}, 3}, {startCommand{spec: simSpec(1)}, 0},
+		{startCommand{spec: simSpec(4)}, 4}, {stopCommand{}, 0},
+	} {
+		if s.send(c.command); s.visibleStatus().Replacing != c.want {
+			t.Errorf("after %v the planner sees %+v, want release %d to be coming", s.log, s.visibleStatus(), c.want)
+		}
+	}
+}
+
+func TestClientsWaitForAStopFirstReloadAcrossAnUpgrade(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.start(b.spec(1, "stubborn ready wait"), StartFirst)
+	old := b.ready(1)
+	b.start(b.spec(2, "ready wait"), StopFirst)
+	b.until("the old worker's stop", func(s Status) bool { return s.State == StateStopping })
+	if b.succeed(func() {}); !b.sup.Coming("app") {
+		t.Errorf("no worker is said to be coming: %+v", b.sup.Status())
+	}
+	send(t, old.PID, syscall.SIGKILL)
+	b.stopped()
+}
