@@ -49,6 +49,7 @@ func (c stopCommand) apply(t *transition) {
 		t.do(killAction{t.cancelled})
 	}
 	wasStopping := t.phase == phaseStopping
+	t.status.Replacing = 0
 	t.phase, t.pending, t.postponed, t.restartAt = phaseStopping, nil, nil, time.Time{}
 	switch {
 	case t.main.phase == workerAbsent:

@@ -247,9 +247,9 @@ func (e inspectedEvent) apply(t *transition) {
 	took := t.now.Sub(w.startedAt)
 	checkDeadline := t.now.Add(max(w.spec.Times.Listen, time.Second)) // once it is up, it still has to pass its health check
 	switch {
-	case e.unhealthy:
+	case e.unhealthy && !w.excused:
 	case e.almostReady:
-		w.deadline = checkDeadline
+		w.deadline, w.excused = checkDeadline, true
 		return
 	case took < e.limit:
 		w.deadline = w.startedAt.Add(e.limit)

@@ -44,6 +44,7 @@ type workerState struct {
 	startedAt time.Time
 	deadline  time.Time // zero = none
 	timedOut  bool      // it was killed for starting too slowly; a readyEvent may still be on its way
+	excused   bool      // it has not said "ready", so a failing health check may be part of a slow start
 }
 
 func (w workerState) is(id string) bool { return w.phase != workerAbsent && w.id == id }

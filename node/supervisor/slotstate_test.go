@@ -64,15 +64,26 @@ func TestSlowFirstWorkerIsReportedAndNotKilled(t *testing.T) {
 	s.expect(phaseStarting, "kill w1")
 }
 
-func TestWorkerThatNeverSaysReadyMustPassItsHealthCheck(t *testing.T) {
+func TestWorkerThatNeverSaysReadyAndFailsItsCheckIsSlow(t *testing.T) {
+	startUntilTheLimit := func(s *slotSim) {
+		s.inspected.almostReady = true
+		s.send(startCommand{spec: simSpec(2)})
+		s.pass(3 * time.Second)
+		s.inspected.almostReady, s.inspected.unhealthy = false, true
+		s.pass(7*time.Second - 1)
+	}
 	s := runningSim(t)
-	s.inspected.almostReady = true
-	s.send(startCommand{spec: simSpec(2)})
-	s.pass(3 * time.Second)
+	startUntilTheLimit(s)
 	s.expect(phaseReplacing, "spawn w2 of 2")
-	s.inspected.almostReady, s.inspected.unhealthy = false, true
-	s.pass(3 * time.Second)
+	s.pass(1)
 	s.expect(phaseReplacing, "kill w2")
+
+	s = newSlotSim(t)
+	startUntilTheLimit(s)
+	s.pass(time.Hour)
+	if s.expect(phaseStarting, "spawn w1 of 2"); !s.status.Late {
+		t.Error("a worker without a predecessor is not reported as late")
+	}
 }
 
 func TestSuccessorTakesOverFromACrashedWorker(t *testing.T) {
@@ -259,7 +270,7 @@ func (s *slotSim) findFault(before slotState) string {
 		return "no worker serves"
 	case in(phaseRestarting) && !s.live[s.main.id]:
 		return "it waits for a worker that was not told to stop"
-	case (s.status.Replacing != 0) != in(phaseReplacing, phaseTakingOver, phaseRestarting, phaseFinishing) && !in(phaseStopping):
+	case (s.status.Replacing != 0) != in(phaseReplacing, phaseTakingOver, phaseRestarting, phaseFinishing):
 		return "the status misleads the planner"
 	case before.phase == phaseStopping && !in(phaseStopping):
 		return "a stop is taken back"
