@@ -23,7 +23,7 @@ var grown = map[string]int{
 	"fields of balancer/sim.Row":                 32,
 	"fields of node/config/appfile.draft":        22,
 	"fields of node/supervisor.Status":           25,
-	"fields of node/supervisor.process":          46,
+	"fields of node/supervisor.process":          45,
 	"fields of store.Store":                      21,
 	"methods of balancer/proxy.Server":           59,
 	"methods of node/supervisor.process":         59,

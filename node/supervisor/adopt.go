@@ -35,7 +35,6 @@ type record struct {
 	stage
 	Serving *serves.State   `json:"serving,omitempty"` // nil unless its serves check lets it have connections
 	Listens []nodeipc.Query `json:"listens,omitempty"`
-	Denied  []nodeipc.Query `json:"denied,omitempty"` // ports that another program held when the worker asked for them
 	User    int             `json:"user"`
 	Lines   [2][]byte       `json:"lines"` // the beginnings of lines of output whose ends were not read
 	// Root is what is to be known of the channel that the started process inherited, where it was handed over in good order. Processes below
@@ -52,12 +51,13 @@ type stage struct {
 	Reports  bool `json:"reports,omitempty"` // it reports its load
 
 	Opened time.Duration `json:"opened,omitempty"` // how long it took to listen
-
-	Replacing uint64 `json:"replacing,omitempty"` // as in Status, when it was retired
 }
 
-func (r record) encode() (json.RawMessage, error) {
-	raw, err := json.Marshal(r)
+func (r record) encode(w waitState) (json.RawMessage, error) {
+	raw, err := json.Marshal(struct {
+		record
+		waitState
+	}{r, w})
 	if err != nil {
 		return nil, fmt.Errorf("note what is known of the worker: %w", err)
 	}
@@ -103,7 +103,7 @@ func (p *process) note(change func(*record)) {
 	if p.PID == 0 {
 		return // it is told with the start
 	}
-	if raw, err := p.record().encode(); err == nil {
+	if raw, err := p.record().encode(p.notes.getWaits()); err == nil {
 		_ = p.sup.o.Keeper.Update(keptAs(p.ID), raw) // a keeper that is gone takes this process with it
 	}
 }
@@ -179,6 +179,9 @@ func (s *Supervisor) adopt(k keeper.Kept, r record) {
 	p.Worker = Worker{ID: r.ID, App: r.Spec.App, Slot: r.Slot, Release: r.Spec.Release, Mode: r.Spec.Mode, Serves: r.Spec.Serves, Header: r.Spec.Account.Header, Checks: newChecks(r.Spec),
 		Addr: r.Addr, PID: k.PID, Adopted: true, Reports: r.Reports}
 	p.started, p.notes.record = r.Started, r
+	if err := json.Unmarshal(k.Meta, &p.notes.waits); err != nil {
+		s.log.Warn("cannot read what an adopted worker waits for", "worker", p.ID, "err", err)
+	}
 	if !k.Reaped { // else the number may be another's
 		p.started = startOf(k.PID, r.Started)
 	}
@@ -299,7 +302,7 @@ func (s *slot) adoptProcesses() []slotAction {
 		} else if r.Ready {
 			phase, s.lastReady = workerServing, p
 		}
-		e.workers = append(e.workers, adoptedWorker{describeWorker(p, phase), r.Restarts, r.Finished, r.Replacing})
+		e.workers = append(e.workers, adoptedWorker{describeWorker(p, phase), r.Restarts, r.Finished, p.notes.getWaits().Replacing})
 	}
 	actions := s.advance(e)
 	s.latest.Store(s.processes[s.state.main.id])

@@ -19,18 +19,18 @@ import (
 // A Node.js worker may find its port held by a program that is none of ours, most often the one that served before the move. Its app logs the error and goes
 // on, ends in order, or crashes; all three serve nobody. So the port is watched, and the worker started again once it is free.
 
-// noteDenial remembers a TCP port that the worker was refused, until it gets it. It is in the record, because the worker does not ask
-// again after an upgrade.
-func (p *process) noteDenial(q nodeipc.Query, reply nodeipc.Reply) {
+// noteDenial remembers a TCP port that the worker was refused, until it gets it.
+func noteDenial(p *process, q nodeipc.Query, reply nodeipc.Reply) {
 	denied := reply.Errno == -int(syscall.EADDRINUSE)
 	same := func(other nodeipc.Query) bool { return other.Key == q.Key }
-	if q.UDP() || q.Port <= 0 || denied == slices.ContainsFunc(p.record().Denied, same) {
+	if q.UDP() || q.Port <= 0 || denied == slices.ContainsFunc(p.notes.getWaits().Denied, same) {
 		return
 	}
-	p.note(func(r *record) {
-		r.Denied = slices.DeleteFunc(slices.Clone(r.Denied), same)
-		if denied && len(r.Denied) < maxOwn {
-			r.Denied = append(r.Denied, q)
+	p.note(func(*record) {
+		w := &p.notes.waits
+		w.Denied = slices.DeleteFunc(slices.Clone(w.Denied), same)
+		if denied && len(w.Denied) < maxOwn {
+			w.Denied = append(w.Denied, q)
 		}
 	})
 }
@@ -40,7 +40,7 @@ func (p *process) stranded() (q nodeipc.Query, ok bool) {
 	if p.listened() {
 		return q, false
 	}
-	denied := p.record().Denied
+	denied := p.notes.getWaits().Denied
 	if len(denied) == 0 {
 		return q, false
 	}

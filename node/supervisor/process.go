@@ -53,6 +53,7 @@ type birth struct {
 type notes struct {
 	mu     sync.Mutex
 	record record
+	waits  waitState // changed only inside process.note, which holds mu
 }
 
 // standing is what a process is to its slot.
@@ -227,7 +228,7 @@ func (p *process) launch(s *slot, path string) (err error) {
 	if p.account != nil {
 		start.User = &p.account.Account
 	}
-	if start.Meta, err = p.record().encode(); err != nil {
+	if start.Meta, err = p.record().encode(p.notes.getWaits()); err != nil {
 		return err
 	}
 	p.PID, err = s.sup.o.Keeper.Start(start, b.all())

@@ -120,7 +120,7 @@ func (a retireAction) perform(s *slot) slotEvent {
 	}
 	p.retired = &a
 	s.serving.CompareAndSwap(p, nil)
-	p.note(func(r *record) { r.Retiring, r.Replacing = true, s.state.status.Replacing })
+	p.note(func(r *record) { r.Retiring, p.notes.waits.Replacing = true, s.state.status.Replacing })
 	served := p.ready // also one that has left the routing by itself may have connections
 	s.sup.wg.Go(func() { s.sup.retire(s, p, served) })
 	return nil
