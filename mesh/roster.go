@@ -14,6 +14,8 @@ const (
 	suspectAfter = time.Second
 	// keepGone is how long failed and left members are remembered.
 	keepGone = 24 * time.Hour
+	// keepEarlyNotice is how long a leave notice waits for its member to become known.
+	keepEarlyNotice = time.Minute
 )
 
 // entry is what the keeper knows of one member.
@@ -89,6 +91,12 @@ func (r *roster) heed(from origin, now time.Time) bool {
 // hasLeft says whether the member has said that it leaves.
 func (r *roster) hasLeft(m Member) bool { return r.notices[m.Name].from == originOf(m) }
 
+// knows reports whether the roster has that very process.
+func (r *roster) knows(from origin) bool {
+	e := r.entries[from.name]
+	return e != nil && originOf(e.member) == from
+}
+
 // assess sets every member's status and forgets those that have been gone for long.
 func (r *roster) assess(now time.Time) {
 	for name, e := range r.entries {
@@ -96,13 +104,13 @@ func (r *roster) assess(now time.Time) {
 			e.member.Status, e.member.Since = status, now
 			r.changed = true
 		}
-		if !e.alive && name != r.self && now.Sub(e.member.Since) > keepGone {
+		if !e.alive && name != r.self && now.Sub(e.member.Since) > rememberedFor(e.member) {
 			delete(r.entries, name)
 			r.changed = true
 		}
 	}
 	for name, n := range r.notices {
-		if now.Sub(n.at) > keepGone {
+		if !r.knows(n.from) && now.Sub(n.at) > keepEarlyNotice {
 			delete(r.notices, name)
 			r.changed = true
 		}
@@ -177,11 +185,12 @@ func (r *roster) lost(ours string) []string {
 	return addrs
 }
 
-// left returns the newest leave notices.
+// left returns the newest leave notices of known members. Peers would pass the others back and forth for ever.
 func (r *roster) left() []origin {
 	all := slices.SortedFunc(maps.Values(r.notices), func(a, b notice) int {
 		return cmp.Or(b.at.Compare(a.at), strings.Compare(a.from.name, b.from.name))
 	})
+	all = slices.DeleteFunc(all, func(n notice) bool { return !r.knows(n.from) })
 	var from []origin
 	for _, n := range all[:min(len(all), maxNotices)] {
 		from = append(from, n.from)

@@ -243,3 +243,32 @@ func TestMetricsArrive(t *testing.T) {
 		}
 	}
 }
+
+func TestRosterForgetsTemporaryMembersAndTheirNotices(t *testing.T) {
+	r := newRoster("me")
+	for _, name := range []string{"failed", "left"} {
+		m := member(name, 0)
+		m.ID = name + "-tmp0123abcd"
+		r.apply(change{m, false}, at(0))
+	}
+	left := originOf(member("left", 0))
+	r.heed(left, at(0))
+	r.assess(at(0))
+	if r.assess(at(60)); len(r.entries) != 2 || len(r.left()) != 1 {
+		t.Errorf("forgotten too early: %d entries, %d notices", len(r.entries), len(r.left()))
+	}
+	if r.assess(at(61)); len(r.entries) != 0 || len(r.notices) != 0 {
+		t.Errorf("%d entries and %d notices are left", len(r.entries), len(r.notices))
+	}
+	if r.heed(left, at(62)); len(r.left()) != 0 {
+		t.Error("the notice of a forgotten member is passed on")
+	}
+}
+
+func TestOnlyTheEndOfAnIdentityMakesItTemporary(t *testing.T) {
+	for id, want := range map[string]bool{"web-1-tmp0123abcd": true, "web-0123abcd": false, "tmp0123abcd-0123abcd": false, "a-tmp": false} {
+		if IsTemporary(id) != want {
+			t.Errorf("%s: want %v", id, want)
+		}
+	}
+}
