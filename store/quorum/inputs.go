@@ -28,6 +28,8 @@ type Member struct {
 	Behind bool
 	// CaughtUp is true for a member that was heard a moment ago and has the log. While there are fewer than three votes it need not be Stable.
 	CaughtUp bool
+	// Temporary is true for a member that may vanish at any moment: it gets no vote, and is removed soon after its death.
+	Temporary bool
 	// Since is when Alive or Left last changed.
 	Since time.Time
 }
@@ -38,7 +40,8 @@ type Policy struct {
 	MaxVoters int
 	// Stable is how long a member must have been alive before it gets a vote, save one that has CaughtUp while votes are few. Default 2 s.
 	Stable time.Duration
-	// DeadAfter is how long a voter must have been dead before its vote goes to another. Default 10 s.
+	// DeadAfter is how long a voter must have been dead before its vote goes to another, and a temporary member before it is removed.
+	// Default 10 s.
 	DeadAfter time.Duration
 	// ForgetAfter is how long a non-voter must have been dead before it is removed. Default 24 h.
 	ForgetAfter time.Duration

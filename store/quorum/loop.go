@@ -41,6 +41,8 @@ type Loop struct {
 	LeaderID string
 	// Members returns what gossip knows at the moment. It must not block.
 	Members func() []Member
+	// IsTemporary, which may be nil, sets Member.Temporary, also for servers that gossip does not know.
+	IsTemporary func(id string) bool
 	// Wake, which may be nil, starts a round at once when it delivers.
 	Wake <-chan struct{}
 	// Policy holds the limits.
@@ -120,6 +122,9 @@ func (l *Loop) gather(unseen map[string]time.Time) Inputs {
 		if !missing[id] {
 			delete(unseen, id)
 		}
+	}
+	for i, m := range in.Members {
+		in.Members[i].Temporary = l.IsTemporary != nil && l.IsTemporary(m.ID)
 	}
 	return in
 }

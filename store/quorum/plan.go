@@ -9,15 +9,12 @@ import (
 // Plan returns the next change that brings the configuration closer to what the members call for: none or one, because
 // Raft changes one server at a time and the picture is another one afterwards. The same inputs give the same answer.
 //
-// The rules, first match wins: a member that left is removed (the leader hands over first); a server whose place was
-// taken by another identity is removed; a new address is recorded; a vote moves from a dead server to a waiting one;
-// votes are given or taken until their number is right; a vote moves to a zone that has two fewer; a new member is added; a long dead non-voter is
-// removed. No
-// change is ever planned that would leave the living voters without a majority.
+// The first rule that matches wins; "Which servers vote" in store/DESIGN.md lists them. No change is ever planned that would leave the
+// living voters without a majority.
 func Plan(in Inputs) []Change {
 	v := newView(in)
 	for _, rule := range []func() (Change, bool){
-		v.leaderLeft, v.left, v.replaced, v.readdress, v.dead, v.promote, v.surplus, v.spread, v.add, v.forget,
+		v.temporaryVoter, v.leaderLeft, v.left, v.replaced, v.readdress, v.dead, v.promote, v.longDead, v.surplus, v.spread, v.add, v.forget,
 	} {
 		if c, ok := rule(); ok {
 			return []Change{c}
@@ -55,18 +52,21 @@ func (v *view) alive(id string) bool {
 	return id == v.LeaderID || known && m.Alive && !m.Left
 }
 
+// isLivePermanent reports whether the server counts towards the number of voters.
+func (v *view) isLivePermanent(id string) bool { return v.alive(id) && !v.member[id].Temporary }
+
 func (v *view) leaderLeft() (Change, bool) {
-	if !v.member[v.LeaderID].Left {
+	if leader := v.member[v.LeaderID]; !leader.Left && !leader.Temporary {
 		return Change{}, false
 	}
 	for _, s := range v.Servers {
-		if s.Voter && s.ID != v.LeaderID && v.alive(s.ID) {
-			return Change{Op: OpTransfer, Server: s, Reason: "the leader is leaving"}, true
+		if s.Voter && s.ID != v.LeaderID && v.isLivePermanent(s.ID) {
+			return Change{Op: OpTransfer, Server: s, Reason: "the leader is leaving, or temporary"}, true
 		}
 	}
 	if s, ok := v.spare(); ok {
 		s.Voter = true
-		return Change{Op: OpAddVoter, Server: s, Reason: "the leader is leaving and needs a successor"}, true
+		return Change{Op: OpAddVoter, Server: s, Reason: "the leader needs a successor"}, true
 	}
 	return Change{}, false
 }
@@ -124,10 +124,14 @@ func (v *view) add() (Change, bool) {
 func (v *view) forget() (Change, bool) {
 	for _, s := range v.Servers {
 		m, known := v.member[s.ID]
-		if !known || s.Voter || v.alive(s.ID) || v.Now.Sub(m.Since) < v.Policy.ForgetAfter {
+		limit := v.Policy.ForgetAfter
+		if m.Temporary {
+			limit = v.Policy.DeadAfter
+		}
+		if !known || s.Voter || v.alive(s.ID) || v.Now.Sub(m.Since) < limit {
 			continue
 		}
-		return Change{Op: OpRemove, Server: s, Reason: fmt.Sprintf("dead for more than %s", v.Policy.ForgetAfter)}, true
+		return Change{Op: OpRemove, Server: s, Reason: fmt.Sprintf("dead for more than %s", limit)}, true
 	}
 	return Change{}, false
 }

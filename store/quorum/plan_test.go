@@ -153,7 +153,7 @@ func TestPlanServers(t *testing.T) {
 		{"a voter left", servers("a*", "b*", "c*"), append(stable("a", "b"), left("c")), "remove c"},
 		{"two voters remain: one vote too many", servers("a*", "b*"), stable("a", "b"), "demote b"},
 		{"four voters remain: one too many", servers("a*", "b*", "c*", "d*"), stable("a", "b", "c", "d"), "demote d"},
-		{"too many, but one is dead", servers("a*", "b*", "c*", "d*"), append(stable("a", "b", "c"), dead("d", time.Hour)), ""},
+		{"too many, but one is dead", servers("a*", "b*", "c*", "d*"), append(stable("a", "b", "c"), dead("d", 30*time.Second)), ""},
 		{"a voter left that is needed", servers("a*", "b*", "c*", "d*"), append(stable("a"), dead("b", 0), dead("c", 0), left("d")), ""},
 		{"the leader left", servers("a*", "b*", "c*"), append(stable("b", "c"), left("a")), "transfer b"},
 		{"the leader left and must be succeeded", servers("a*", "b"), append(stable("b"), left("a")), "add-voter b"},

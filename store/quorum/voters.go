@@ -1,11 +1,41 @@
 package quorum
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
+
+// longDeadAfter is how long a voter without a successor keeps its vote: enough for most reboots.
+const longDeadAfter = time.Minute
+
+// temporaryVoter takes a vote that a recovery or an older leader has given to a temporary server.
+func (v *view) temporaryVoter() (Change, bool) {
+	for _, s := range v.Servers {
+		if s.Voter && v.member[s.ID].Temporary && v.safeWithout(s) {
+			s.Voter = false
+			return Change{Op: OpDemote, Server: s, Reason: "it is temporary"}, true
+		}
+	}
+	return Change{}, false
+}
+
+// longDead takes the vote of a dead voter without a successor, if enough live voters remain to lose one more. Three of five survive no
+// further failure, whereas three of three do.
+func (v *view) longDead() (Change, bool) {
+	_, living, _ := v.count()
+	for _, s := range v.Servers {
+		m, known := v.member[s.ID]
+		if known && s.Voter && !v.alive(s.ID) && living >= safeVotes && v.Now.Sub(m.Since) >= longDeadAfter && v.safeWithout(s) {
+			s.Voter = false
+			return Change{Op: OpDemote, Server: s, Reason: fmt.Sprintf("dead for more than %s", longDeadAfter)}, true
+		}
+	}
+	return Change{}, false
+}
 
 // dead takes the vote of a voter that has been dead long enough, if a living server waits to have it. The vote is taken
 // first and given in the next round: in between the cluster survives as many failures as the other way round, and there
-// are never more voters than allowed. Without a server in waiting the dead one keeps its vote: shrinking the electorate
-// on hearsay would let a few failures in a row end with a single voter.
+// are never more voters than allowed. Without a server in waiting, longDead decides.
 func (v *view) dead() (Change, bool) {
 	if _, ok := v.spare(); !ok {
 		return Change{}, false
@@ -39,7 +69,7 @@ func (v *view) surplus() (Change, bool) {
 	voters, living, _ := v.count()
 	alive := 0
 	for _, s := range v.Servers {
-		if v.alive(s.ID) {
+		if v.isLivePermanent(s.ID) {
 			alive++
 		}
 	}
@@ -137,7 +167,7 @@ func (v *view) spare() (Server, bool) {
 // that loses its only voter cannot go on, and with two votes it cannot lose either, so the third has to follow the second at once.
 func (v *view) waiting(s Server) bool {
 	m := v.member[s.ID]
-	if s.Voter || !m.Alive || m.Left || m.Behind {
+	if s.Voter || !m.Alive || m.Left || m.Behind || m.Temporary {
 		return false
 	}
 	return v.Now.Sub(m.Since) >= v.Policy.Stable || m.CaughtUp && v.young()
@@ -161,7 +191,7 @@ func (v *view) young() bool {
 func (v *view) short() bool {
 	living := 0
 	for _, m := range v.Members {
-		if m.ID != "" && v.alive(m.ID) {
+		if m.ID != "" && v.isLivePermanent(m.ID) {
 			living++
 		}
 	}

@@ -47,6 +47,9 @@ func (p Placement) Allows(node, zone string, tags map[string]string) bool {
 	return true
 }
 
+// NeedsPermanentServer reports whether an app stays off temporary servers: it has a fixed number of workers, or one of them is a primary.
+func (a App) NeedsPermanentServer() bool { return a.Placement.Total > 0 || a.Service.Serves != "" }
+
 func (p Placement) validate() error {
 	problems := []error{validateRange("placement.total", float64(p.Total), MaxWorkers)}
 	if p.Pinned && p.Total == 0 {

@@ -34,6 +34,8 @@ const (
 	SettingDeployRate = "deploy_rate"
 	// SettingAddress lists the floating addresses; empty, the default, for none.
 	SettingAddress = "address"
+	// SettingTargetLoad is the share of their cores, in percent, above which the servers are too few.
+	SettingTargetLoad = "target_load"
 )
 
 // defaultCA is the directory of Let's Encrypt.
@@ -63,7 +65,8 @@ const MaxKeepAlive = 24 * time.Hour
 
 // defaults of all settings.
 func defaults() map[string]string {
-	return map[string]string{SettingForward: ForwardTLS, SettingIdle: "0", SettingKeepAlive: "75s", SettingHTTPPort: "80", SettingHTTPSPort: "443", SettingCA: defaultCA, SettingEmail: "", SettingEAB: "", SettingDeployRate: "10"}
+	return map[string]string{SettingForward: ForwardTLS, SettingIdle: "0", SettingKeepAlive: "75s", SettingHTTPPort: "80", SettingHTTPSPort: "443", SettingCA: defaultCA, SettingEmail: "", SettingEAB: "", SettingDeployRate: "10",
+		SettingTargetLoad: "60"}
 }
 
 // NormalSetting checks a setting and returns the value as it is kept: "" for the default.
@@ -108,6 +111,8 @@ func NormalSetting(key, value string) (string, error) {
 		}
 	case SettingAddress:
 		return normalFloatingAddresses(value)
+	case SettingTargetLoad:
+		return normalTargetLoad(value)
 	case SettingDNSHook:
 		return normalDNSHook(value)
 	case SettingEAB:
@@ -125,6 +130,27 @@ func NormalSetting(key, value string) (string, error) {
 		return "", nil
 	}
 	return value, nil
+}
+
+// normalTargetLoad checks a percentage.
+func normalTargetLoad(value string) (string, error) {
+	percent, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(value, "%")))
+	switch {
+	case value == "" || strconv.Itoa(percent) == defaults()[SettingTargetLoad]:
+		return "", nil
+	case err != nil || percent < 10 || percent > 90:
+		return "", fmt.Errorf("%s: %q is no percentage from 10 to 90, like 60", SettingTargetLoad, clip(value))
+	}
+	return strconv.Itoa(percent), nil
+}
+
+// TargetLoad returns SettingTargetLoad as a share.
+func (c *Cluster) TargetLoad() float64 {
+	percent, err := strconv.Atoi(c.Setting(SettingTargetLoad))
+	if err != nil || percent <= 0 { // it is of a newer release
+		percent, _ = strconv.Atoi(defaults()[SettingTargetLoad])
+	}
+	return float64(percent) / 100
 }
 
 // normalDNSHook checks a command. No shell reads it, so quotes would become part of the arguments.
@@ -159,7 +185,8 @@ func normalEAB(value string) (string, error) {
 
 // SettingKeys lists the keys of all settings, sorted.
 func SettingKeys() []string {
-	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward, SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive}
+	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward, SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive,
+		SettingTargetLoad}
 }
 
 // Setting returns the value of a setting, its default where it is not set.
