@@ -24,6 +24,9 @@ func newAddresses(n *Node) *address.Manager {
 // openAddresses starts to hold floating addresses. It comes early, because an address of the previous node process is
 // about to expire. The manager outlives ctx, because connections need their address while the node drains.
 func (n *Node) openAddresses(ctx context.Context) error {
+	if n.cluster.IsTemporary() {
+		return nil
+	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
 	running.Go(func() { n.addresses.Run(ctx, n.cluster.Store.Watch(ctx)) })
@@ -38,6 +41,9 @@ func (n *Node) openAddresses(ctx context.Context) error {
 // serveAddresses lets this server take addresses from the moment at which it opens its listeners, and keeps
 // its reach up to date while the cluster has an address.
 func (n *Node) serveAddresses(ctx context.Context) {
+	if n.cluster.IsTemporary() {
+		return
+	}
 	n.cluster.AwaitCurrent(ctx)
 	changes := n.cluster.Store.Watch(ctx)
 	for ctx.Err() == nil {

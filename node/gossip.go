@@ -19,7 +19,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 	}
 	o := mesh.Options{Packets: packets, Logger: n.log, Metrics: n.tele.Metrics,
 		Self: mesh.Member{Name: n.s.Node, ID: n.cluster.ID, Addr: n.joiner.Addr, Cluster: n.cluster.State().ID, Version: n.o.Version, Zone: n.s.Zone, Weight: n.s.Weight,
-			Tags: n.s.Tags, Cores: n.cores, StartedAt: n.joiner.Started, Forwards: 3},
+			Tags: n.s.Tags, Cores: n.cores, StartedAt: n.joiner.Started, Forwards: mesh.Level},
 		GossipListener: n.cluster.Mux.Listen(mux.Gossip), LoadListener: n.cluster.Mux.Listen(mux.Load),
 		DialGossip: func(ctx context.Context, addr string) (net.Conn, error) {
 			return n.cluster.Mux.Dial(ctx, mux.Gossip, addr)
@@ -73,13 +73,27 @@ func (n *Node) refreshMembers() {
 		}
 	}
 	n.insights.Events.RecordMembers(n.cluster.Members(), now)
+	failed := hasNewFailure(n.cluster.Members(), now)
 	n.cluster.SetMembers(now)
+	if failed && n.control.IsNeededForMajority() {
+		n.log.Warn("the cluster loses its majority if this server stops; see: meshnode status")
+	}
 	n.control.MembersChanged()
 	// Who gets a vote depends on whom the leader hears at this moment. If all servers listened closely, a starved cluster would be busier
 	// with each suspicion.
 	if n.cluster.Store.Status().LeaderID == n.cluster.ID {
 		n.plane.Balancer.Attend(time.Now())
 	}
+}
+
+// hasNewFailure reports whether a permanent member has just failed.
+func hasNewFailure(before, now map[string]mesh.Member) bool {
+	for name, m := range now {
+		if m.Status == mesh.Failed && !m.IsTemporary() && before[name].Status.Up() {
+			return true
+		}
+	}
+	return false
 }
 
 // noteMember says once what became of a member, and resets what was relayed to or from one that failed. Once and no more: where a partition has

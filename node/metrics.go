@@ -19,6 +19,9 @@ func (n *Node) collect() error {
 	if err := n.tele.CollectApps(func() map[string]telemetry.AppFigures { return readAppFigures(n) }); err != nil {
 		return err
 	}
+	if err := n.tele.CollectCapacity(func() *telemetry.CapacityFigures { return readCapacityFigures(n) }); err != nil {
+		return err
+	}
 	for _, m := range slices.Concat(n.plane.Counts(), []telemetry.Count{
 		telemetry.Total("history_unkept_total", "Requests that are in no history, because more than 128 apps have had some.",
 			func() float64 { return float64(n.insights.Monitor.Unkept()) }),
@@ -43,4 +46,13 @@ func (n *Node) collect() error {
 		}
 	}
 	return nil
+}
+
+func readCapacityFigures(n *Node) *telemetry.CapacityFigures {
+	c := n.control.Capacity()
+	if c == nil {
+		return nil
+	}
+	return &telemetry.CapacityFigures{Cores: c.Cores, Used: c.Used, LoadWithoutLargest: c.LoadWithoutLargest, Servers: c.Servers,
+		Wanted: c.Wanted, Limit: c.Limit}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"meshnode/mesh"
 	"meshnode/node/address"
 	"meshnode/node/api"
 	"meshnode/node/bundle"
@@ -47,6 +49,8 @@ type RunOptions struct {
 	Version string         // Version of the binary.
 	App     *spec.App      // App is put on the cluster once it can be, and Keeper told so (KeptApp); nil = none.
 	Keeper  *keeper.Client // Keeper forks the workers, and keeps what outlives this process.
+	// IsService is true if systemd runs the keeper, and starts it again when it ends.
+	IsService bool
 }
 
 // Node is one server of the cluster while it runs.
@@ -126,6 +130,7 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 	defer dir.Close()
 	tele, err := telemetry.NewMetrics()
 	if err == nil {
+		tele.IgnorePeer = mesh.IsTemporary
 		err = telemetry.BridgeLibraries(tele)
 	}
 	if err != nil {
@@ -147,9 +152,15 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 			if err := dir.Reset(s.Node); err != nil {
 				return err
 			}
-		case errors.Is(err, control.ErrLeft):
+		case errors.Is(err, control.ErrLeft), errors.Is(err, control.ErrToldToLeave):
 			_ = os.Remove(dir.Path(events.FileName)) // they are not those of its next cluster; there may be none
-			return dir.Reset(s.Node)
+			if err := dir.Reset(s.Node); err != nil {
+				return err
+			}
+			if errors.Is(err, control.ErrToldToLeave) && o.IsService {
+				awaitServiceStop(ctx, log)
+			}
+			return nil
 		default:
 			return err
 		}
@@ -189,6 +200,9 @@ func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 		return n.handOver(ctx)
 	}
 	n.drain()
+	if errors.Is(err, control.ErrToldToLeave) || err == nil && n.cluster.IsTemporary() && !n.cluster.IsVoter() {
+		return cmp.Or(n.control.Depart(ctx), err)
+	}
 	return err
 }
 

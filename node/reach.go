@@ -19,15 +19,18 @@ const maxLinkedServers = 17
 func measureReach(n *Node) address.Reach {
 	records := [][]mesh.AppLoad{n.plane.Loads.Reported()}
 	members := n.cluster.Members()
+	reached := 1 // temporary servers serve, but make no majority
 	for name, l := range n.cluster.Gossip.Loads() {
-		if members[name].Status == mesh.Alive && !l.Draining {
-			records = append(records, l.Apps)
+		if m := members[name]; m.Status == mesh.Alive && !l.Draining {
+			if records = append(records, l.Apps); !m.IsTemporary() {
+				reached++
+			}
 		}
 	}
 	// Raft also remembers the servers that gossip has not met since this process started.
-	servers, reached := len(n.cluster.Store.Servers()), len(records)
-	if servers > maxLinkedServers {
-		if reached = n.cluster.Alive(); 2*reached > servers {
+	servers := len(n.cluster.PermanentServers())
+	if len(n.cluster.Store.Servers()) > maxLinkedServers {
+		if reached = 1 + len(slices.DeleteFunc(n.cluster.Others(), mesh.Member.IsTemporary)); 2*reached > servers {
 			return address.Reach{}
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
@@ -34,6 +36,10 @@ func (n *Node) finish() {
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	announcing.Go(func() { n.insights.Events.RecordStop(context.Background()) })
+	if n.control.IsNeededForMajority() && !n.control.IsLeaving() {
+		n.log.Warn("the cluster loses its majority with this stop: nothing can be changed, and apps with total: 1 on other servers stop, " +
+			"until a voter is back")
+	}
 	n.addresses.Leave()
 	n.cluster.Draining.Store(true)
 	apps := n.cluster.State().Apps
@@ -63,4 +69,10 @@ func (n *Node) finish() {
 	if cut := dataplane.AwaitPeerStreams(ctx, n.plane); cut > 0 {
 		n.log.Warn("responses on their way to peers may have been cut", "count", cut)
 	}
+}
+
+// awaitServiceStop keeps a server out that was told from elsewhere to leave. systemd would start a node that ends, and it would join again.
+func awaitServiceStop(ctx context.Context, log hclog.Logger) {
+	log.Info("this server has left the cluster, and stays out until its service is started again")
+	<-ctx.Done()
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster/join"
+	"meshnode/node/config"
 	"meshnode/node/dataplane"
 )
 
@@ -73,3 +75,6 @@ func endSessions(servers []*api.Server) {
 	}
 	ending.Wait()
 }
+
+// CheckSettings refuses settings that contradict the data folder.
+func CheckSettings(s config.Settings) error { return join.CheckTemporary(s) }

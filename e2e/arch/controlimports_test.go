@@ -29,6 +29,10 @@ var controlTable = map[string][]uses{
 		{"node/dataplane", "counters and workers"},
 		{"node/host/load", "CPU and memory"},
 		{"node/host/procfs", "threads and sockets of workers"},
+		{"node/host/cgroup", "the cores of this server"},
+		{sysUnix, "the node's own CPU time"},
+		{"node/supervisor", "the workers whose CPU time counts"},
+		{"node/telemetry/capacity", "how many steps it needs"},
 		{"node/telemetry/history", "keeps the steps"},
 		{"node/telemetry/slowness", "judges them"},
 		{"store/spec", "where an app runs"},
@@ -36,6 +40,9 @@ var controlTable = map[string][]uses{
 	"node/telemetry/slowness": {
 		{"balancer/stats", "counts of requests"},
 		{"node/api", "evidence and causes"},
+	},
+	"node/telemetry/capacity": {
+		{"node/api", "what servers have used, and the figure"},
 	},
 	"node/telemetry/history": {
 		{"balancer/stats", "counts of requests"},
@@ -45,6 +52,8 @@ var controlTable = map[string][]uses{
 		{"node/control/events", "opens it"},
 		{"node/control/monitor", "opens it"},
 		{"node/control/notify", "opens it"},
+		{"node/telemetry/capacity", "estimates how many servers are needed"},
+		{"node/telemetry/history", "how long an estimate holds"},
 		{"node/host/cgroup", "free memory"},
 		{"node/config/foldername", "names of apps as folders have them"},
 		{"node/bundle/backup", "writes snapshots"},

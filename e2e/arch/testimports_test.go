@@ -27,6 +27,7 @@ var testTable = map[string][]uses{
 	"cmd/meshnode/importer": {{"node/config/appfile", "reads what comes out"}},
 	"node/control/doctor":   {{"node/host/cgroup", "why limits cannot be kept"}},
 	"e2e/services":          {{"github.com/jackc/pgx/v5/pgconn", "a real client"}, {"github.com/gomodule/redigo/redis", "a real client"}},
+	"e2e/capacity":          {{"node/telemetry/capacity", "the figure of a simulated day"}},
 	"e2e/smoke":             {{"e2e/lab", "hosts, nodes and clients"}},
 	anySuite: {
 		{"e2e/suite", "what suites share"},

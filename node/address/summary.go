@@ -17,7 +17,9 @@ func Summarize(want []spec.FloatingAddress, servers map[string]api.LocalStatus) 
 	for _, a := range want {
 		s := summary{status: api.AddressStatus{Address: a.IP.String(), State: api.AddressVacant}, unable: map[obstacle][]string{}}
 		for _, node := range slices.Sorted(maps.Keys(servers)) {
-			s.add(node, servers[node].Addresses)
+			if !servers[node].Member.Temporary {
+				s.add(node, servers[node].Addresses)
+			}
 		}
 		states, warnings = append(states, s.status), append(warnings, s.warnings()...)
 	}

@@ -109,6 +109,8 @@ type Hello struct {
 	Protocol   int    `json:"protocol"` // version of the peers' routes
 	// Unseen, in an answer, says that the node that answers does not have the one that asked for a living member at its address.
 	Unseen bool `json:"unseen,omitempty"`
+	// KnowsTemporary is false from a release that would treat a temporary server like any other.
+	KnowsTemporary bool `json:"knows_temporary,omitempty"`
 }
 
 // LocalStatus is what one node knows about itself, for the node that puts a cluster's answer together.
@@ -128,6 +130,12 @@ type LocalStatus struct {
 	// SharedFolders are the names in the scope under which the server keeps shared files.
 	SharedFolders []string                `json:"shared_folders,omitempty"`
 	Traffic       map[string]LocalTraffic `json:"traffic,omitempty"` // by app
+	LocalInsights
+}
+
+// LocalInsights is what a server has watched over time.
+type LocalInsights struct {
 	// FirstSeen has the findings by their Key, from the server that watches them.
 	FirstSeen map[string]time.Time `json:"first_seen,omitempty"`
+	Usage     *LocalUsage          `json:"usage,omitempty"` // nil = an older release, which does not tell
 }

@@ -21,6 +21,7 @@ type Status struct {
 	Addresses []AddressStatus   `json:"addresses,omitempty"` // the floating addresses
 
 	Deployments []Deployment `json:"deployments,omitempty"` // those that are under way
+	Capacity    *Capacity    `json:"capacity,omitempty"`    // missing if no server takes workers
 	Node        string       `json:"node,omitempty"`        // the node that answered
 }
 
@@ -43,11 +44,17 @@ type MemberStatus struct {
 	Standing
 }
 
+// MayRun reports whether an app's rules allow it workers on the server.
+func (m MemberStatus) MayRun(app spec.App) bool {
+	return app.Placement.Allows(m.Node, m.Zone, m.Tags) && !(m.Temporary && app.NeedsPermanentServer())
+}
+
 // Standing is what a server is to the others.
 type Standing struct {
 	Trusted   *Trusted `json:"trusted,omitempty"`    // missing with -insecure, and of a server that cannot say
 	NoWorkers bool     `json:"no_workers,omitempty"` // it runs none
 	Drained   bool     `json:"drained,omitempty"`    // meshnode drain has taken its workers away
+	Temporary bool     `json:"temporary,omitempty"`  // it was started with -temporary
 	// SharedFolders are the projects of which it has shared files on its disk.
 	SharedFolders []string `json:"shared_folders,omitempty"`
 	Free          *Free    `json:"free,omitempty"` // missing if it does not answer

@@ -100,6 +100,7 @@ var (
 	OpSet               = Operation[SetRequest, Change]{"POST /v1/settings", RoleAdmin, "set"}
 	OpUpgrade           = Operation[UpgradeRequest, Upgrade]{"POST /v1/upgrade", RoleAdmin, "upgrade"}
 	OpLeave             = Operation[None, None]{"POST /v1/leave", RoleAdmin, "leave"}
+	OpLeaveMember       = Operation[None, None]{"DELETE /v1/members/{node}", RoleAdmin, "leave"}
 	OpKill              = Operation[None, None]{"POST /v1/kill", roleServer, "kill"}
 	OpForceLeave        = Operation[None, None]{"POST /v1/members/{node}/leave", RoleAdmin, "force-leave"}
 	OpRevokeOperator    = Operation[None, Change]{"DELETE /v1/operators/{operator}", RoleAdmin, "operator revoke"}
@@ -126,6 +127,7 @@ var (
 	OpHello           = Operation[Hello, Hello]{"POST /peer/v1/hello", rolePeer, ""}
 	OpApply           = Operation[Command, Applied]{"POST /peer/v1/apply", rolePeer, ""}
 	OpForget          = Operation[ForgetRequest, None]{"POST /peer/v1/forget", rolePeer, ""}
+	OpLocalLeave      = Operation[None, None]{"POST /peer/v1/leave", rolePeer, ""}
 	OpRenew           = Operation[LeaseRequest, Applied]{"POST /peer/v1/lease", rolePeer, ""}
 	OpLocalStatus     = Operation[Scope, LocalStatus]{"GET /peer/v1/status", rolePeer, ""}
 	OpLocalLogs       = LineOperation{"GET /peer/v1/logs", rolePeer} // a KindNow stands between the past and what follows

@@ -48,9 +48,9 @@ func (v *View) Others() []mesh.Member {
 	return v.othersThat(func(m mesh.Member) bool { return m.Status.Up() })
 }
 
-// Stayed are the other members that have not left, whether or not they are up.
+// Stayed are the other members that have not left, whether or not they are up. A temporary one that has failed is not expected back.
 func (v *View) Stayed() []mesh.Member {
-	return v.othersThat(func(m mesh.Member) bool { return m.Status != mesh.Left })
+	return v.othersThat(func(m mesh.Member) bool { return !m.IsGone() })
 }
 
 func (v *View) othersThat(are func(mesh.Member) bool) []mesh.Member {

@@ -7,5 +7,5 @@
 // Errors: changes of the configuration return *api.Error where the operator can act on it.
 //
 // Read view.go (members), ask.go (a question to many), propose.go (changes of the configuration), current.go (waiting for the current configuration),
-// then clients.go.
+// temporary.go (servers that come and go), then clients.go.
 package cluster

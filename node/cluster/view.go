@@ -87,7 +87,7 @@ func (v *View) GaveUp(id string) bool {
 // OneRelease refuses what an older release could not read in the configuration.
 func (v *View) OneRelease() error {
 	for name, m := range v.Members() {
-		if m.Version != v.Version && m.Status != mesh.Left {
+		if m.Version != v.Version && !m.IsGone() {
 			return api.Errorf(api.CodeConflict, "upgrade all servers first", "%s runs release %s, this server %s", name, m.Version, v.Version)
 		}
 	}

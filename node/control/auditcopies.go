@@ -22,21 +22,11 @@ const (
 	copyTime = 500 * time.Millisecond
 )
 
-// keepers returns the other servers that keep copies, and whether this one does.
-func (c *records) keepers() (others []mesh.Member, self bool) {
-	all := append(c.cluster.Others(), mesh.Member{Name: c.cluster.Node})
-	slices.SortFunc(all, func(a, b mesh.Member) int { return cmp.Compare(a.Name, b.Name) })
-	all = all[:min(len(all), auditKeepers)]
-	count := len(all)
-	others = slices.DeleteFunc(all, func(m mesh.Member) bool { return m.Name == c.cluster.Node })
-	return others, len(others) < count
-}
-
 // sendCopies gives an entry to the keepers before the change is answered.
 func (c *records) sendCopies(e api.AuditEntry) {
 	ctx, cancel := context.WithTimeout(context.Background(), copyTime)
 	defer cancel()
-	others, _ := c.keepers()
+	others, _ := c.cluster.Keepers(auditKeepers)
 	cluster.Ask(ctx, c.cluster, others, func(context.Context) (api.None, error) { return api.None{}, nil },
 		func(ctx context.Context, peer *api.Client) (api.None, error) {
 			return api.Ask(ctx, peer, api.OpCopyAudit, e)
@@ -86,7 +76,7 @@ func (c *records) keepCopies(ctx context.Context) {
 			return
 		}
 		again = nil
-		if _, self := c.keepers(); !self {
+		if _, self := c.cluster.Keepers(auditKeepers); !self {
 			clear(fetched)
 			continue
 		}

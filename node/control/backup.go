@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
 	"meshnode/store/fsm"
@@ -52,7 +51,7 @@ func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
 		switch m := members[name]; {
 		case name == c.cluster.Node:
 			begun, err = true, c.o.Workers.Files.AddShared(w)
-		case m.Status == mesh.Left:
+		case m.IsGone():
 		case !m.Status.Up():
 			err = errors.New("it is down")
 		default:

@@ -62,6 +62,8 @@ type Control struct {
 	output  *output
 	records *records
 	rescue  *rescue
+
+	capacity capacityCache
 }
 
 // ErrLeft ends a node that has left its cluster.

@@ -101,7 +101,7 @@ func (c *apps) reportsForDeployment(ctx context.Context, apps []spec.App) (map[s
 	for _, name := range slices.Sorted(maps.Keys(members)) { // the same command names the same server
 		m := members[name]
 		// A server that is down would halt at the record when it returns.
-		older := m.Status == mesh.Failed && m.Version != c.cluster.Version && !inUse
+		older := m.Status == mesh.Failed && !m.KnowsTemporary() && m.Version != c.cluster.Version && !inUse
 		if l, answered := all[name]; older || answered && (l.Server == nil || l.Server.Frames < fsm.VersionOfDeployments) {
 			return nil, api.Errorf(api.CodeOutdated, "upgrade that server first",
 				"the server %s runs an older version of meshnode, which cannot change several apps as one unit", name)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -55,7 +56,7 @@ func (c *apps) checkNotDrained(app spec.App) error {
 	members, stays := c.cluster.Members(), app.Placement.Pinned && len(old.Placed) > 0
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		switch m := members[name]; {
-		case !m.Status.Up() || !app.Placement.Allows(name, m.Zone, m.Tags) || stays && old.Placed[name] == 0:
+		case !m.Status.Up() || !cluster.MayRun(app, m) || stays && old.Placed[name] == 0:
 		case !state.IsDrained(name):
 			return nil
 		default:

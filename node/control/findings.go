@@ -90,11 +90,15 @@ func measureFree(dataFolder string) *api.Free {
 		Disk: disk.Bavail * uint64(disk.Bsize), DiskShare: float64(disk.Bavail) / float64(disk.Blocks)}
 }
 
+func isLowOnMemory(free *api.Free) bool {
+	return free != nil && free.MemoryShare < lowMemoryShare && free.Memory < lowMemory
+}
+
 func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 	if free == nil {
 		return nil
 	}
-	if free.MemoryShare < lowMemoryShare && free.Memory < lowMemory {
+	if isLowOnMemory(free) {
 		out = append(out, api.Warning{Code: "memory_low", What: fmt.Sprintf("%s has only %d MiB of memory left", node, free.Memory>>20),
 			Remedy: "see which workers have grown: meshnode list; max_memory_restart replaces them before the kernel kills one"})
 	}

@@ -15,7 +15,8 @@ func TestFindingsAreMergedAndRanked(t *testing.T) {
 			{Code: api.FindingOverloaded, App: "shop", Requests: uint64(i + 1),
 				What: fmt.Sprintf("shop on %s has turned away %d requests", node, i+1)},
 			{What: "of an older server"}, {Code: "disk_full", What: "the disk of " + node + " is full"}},
-			FirstSeen: map[string]time.Time{api.Warning{Code: "disk_full", Subject: "h1"}.Key(): now.Add(-time.Hour)}}
+			LocalInsights: api.LocalInsights{
+				FirstSeen: map[string]time.Time{api.Warning{Code: "disk_full", Subject: "h1"}.Key(): now.Add(-time.Hour)}}}
 	}
 	got := ""
 	for _, w := range rankFindings(mergeFindings(all), all, now) {

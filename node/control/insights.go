@@ -52,7 +52,8 @@ func (i *Insights) AddStandby(w supervisor.Worker, reason string) {
 }
 
 func (i *Insights) connect(b base, all *overview) {
-	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.o.Sampler, Changed: i.Events.Alert})
+	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.o.Sampler, Cores: b.o.Cores,
+		Changed: i.Events.Alert})
 	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared, AppSecrets: b.keys.Secrets,
 		Look: func(ctx context.Context) api.Status { return all.seen(all.gather(ctx, api.Scope{})) }})
 }

@@ -72,6 +72,7 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Member.Free = measureFree(c.o.Folder.Dir)
 		out.Warnings = c.warnings(out, scope)
 		out.Traffic, out.FirstSeen = c.o.Insights.Monitor.Traffic(scope), c.o.Insights.Watcher.FirstSeen()
+		out.Usage = c.o.Insights.Monitor.Usage()
 	}
 	return out
 }
@@ -81,6 +82,7 @@ func (c *local) localMember() api.MemberStatus {
 	m := api.MemberStatus{Node: c.cluster.Node, Addr: c.o.Joiner.Addr, Status: "alive", Zone: c.o.Settings.Zone, Tags: c.o.Settings.Tags, Cores: c.o.Cores,
 		Load: c.o.Sampler.Busy(), Connections: int(st.Open) + c.plane.Balancer.Direct(), ForwardedIn: st.ForwardedIn, ForwardedOut: st.ForwardedOut,
 		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.o.Joiner.Started).Seconds(), Standing: api.Standing{NoWorkers: c.o.Settings.NoWorkers}}
+	m.Temporary = c.cluster.IsTemporary()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true
 	}
@@ -138,8 +140,12 @@ func (c *local) progress(app spec.App, slots []supervisor.Status) api.NodeProgre
 	if why := c.onTrial(app, slots); why != "" {
 		p.State, p.Error = api.StateFailed, why
 	}
-	if files := c.o.Workers.Files.State(app); files != nil && files.Error != "" && p.State == api.StateWorking {
+	switch files := c.o.Workers.Files.State(app); {
+	case files == nil:
+	case files.Error != "" && p.State == api.StateWorking:
 		p.State, p.Error = api.StateFailed, files.Error
+	case want == 0 && p.State == api.StateDone: // its copy of the files is still to come
+		p.State = api.StateWorking
 	}
 	if p.State == api.StateDone && !c.plane.Follows(app) {
 		p.State = api.StateWorking

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 )
@@ -74,7 +73,7 @@ type tailing struct {
 // look begins to read from every node that is not read yet. It names those that are gone.
 func (t *tailing) look(ctx context.Context, q api.LogQuery) error {
 	for name, m := range t.c.cluster.Members() {
-		if _, reading := t.from[name]; reading || t.q.Node != "" && t.q.Node != name || m.Status == mesh.Left {
+		if _, reading := t.from[name]; reading || t.q.Node != "" && t.q.Node != name || m.IsGone() {
 			continue
 		}
 		var read source = t.c.localLogs

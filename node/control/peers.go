@@ -16,7 +16,7 @@ func (c *Control) PeerRoutes() []api.Route {
 		api.OpApply.By(c.apply), api.OpLocalStatus.By(c.localStatus), api.OpLocalLogs.By(c.output.localLogs), api.OpLocalTend.By(c.output.tendLocal),
 		api.OpLocalExplain.By(c.all.explainLocal), api.OpLocalAudit.By(c.records.localAudit), api.OpCopyAudit.By(c.records.keepCopy),
 		api.OpLocalBackup.By(c.rescue.localBackup), api.OpLocalRestoreShared.By(c.rescue.restoreLocalShared),
-		api.OpForget.By(c.all.forgetServer),
+		api.OpForget.By(c.all.forgetServer), api.OpLocalLeave.By(c.all.leaveSoon),
 	}
 }
 

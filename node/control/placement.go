@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 	"meshnode/store/spec"
 )
 
@@ -28,7 +29,7 @@ func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 				Remedy: "they start as soon as there is one; see: meshnode members"})
 		}
 		for _, node := range slices.Sorted(maps.Keys(app.Placed)) {
-			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && (!known || !m.Status.Up()) {
+			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && (!known || !m.Status.Up() || m.IsTemporary()) {
 				out = append(out, api.Warning{Code: "pinned_away", App: name,
 					What: fmt.Sprintf("%s does not run on %s, which is away, and is pinned there", name, node),
 					Remedy: "start that server again; if its data is lost or elsewhere, name another one: meshnode change " +
@@ -52,10 +53,18 @@ func (c *apps) fits(app spec.App, all map[string]api.LocalStatus) error {
 	if app.Placement.IsZero() {
 		return nil
 	}
+	temporary := ""
 	for name, m := range c.cluster.Members() {
 		if m.Status.Up() && (!all[name].Member.NoWorkers || all[name].Member.Drained) && app.Placement.Allows(name, m.Zone, m.Tags) {
-			return nil
+			if cluster.MayRun(app, m) {
+				return nil
+			}
+			temporary = max(temporary, name)
 		}
+	}
+	if temporary != "" {
+		return api.Errorf(api.CodeInvalid, "give it a permanent server that takes workers",
+			"no server that is up may run %s: %s is temporary, and an app with total or serves does not run there", app.Name, temporary)
 	}
 	return api.Errorf(api.CodeInvalid, "see the servers' names, zones and tags with: meshnode status -json", "no server that is up may run %s: none fits %s", app.Name, ruleText(app.Placement))
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/mesh"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
@@ -180,13 +181,15 @@ func mayGoOn(self string, servers []asked) error {
 			best.state.LastIndex, best.state.LastTerm, mine.LastIndex, mine.LastTerm)
 	case best.Voter && !servers[i].Voter:
 		return refuse("run it on "+best.name, "this server has no vote, and %s has one", best.name)
+	case mesh.IsTemporary(self) && !mesh.IsTemporary(best.ID):
+		return refuse("run it on "+best.name, "this server is temporary, and %s is not", best.name)
 	}
 	return refuse("run it on "+best.name, "%s has as much of the log as this server, and of such servers the first by name goes on", best.name)
 }
 
 func better(a, b asked) bool {
 	return cmp.Or(cmp.Compare(a.state.LastTerm, b.state.LastTerm), cmp.Compare(a.state.LastIndex, b.state.LastIndex), compareBool(a.Voter, b.Voter),
-		cmp.Compare(b.name, a.name), cmp.Compare(b.ID, a.ID)) > 0
+		compareBool(mesh.IsTemporary(b.ID), mesh.IsTemporary(a.ID)), cmp.Compare(b.name, a.name), cmp.Compare(b.ID, a.ID)) > 0
 }
 
 func compareBool(a, b bool) int {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"meshnode/mesh"
@@ -22,14 +23,16 @@ import (
 // overview is the cluster as operators see it: every living member is asked for its part.
 type overview struct {
 	base
-	self *local
+	self    *local
+	leaving atomic.Bool
 }
 
 func (c *overview) routes() []api.Route {
 	return []api.Route{
 		api.OpStatus.By(c.status), api.OpWorkers.By(c.workers), api.OpDescribe.By(c.describe), api.OpExplain.By(c.explain),
 		api.OpProgress.By(c.progress).Watchable(c.watchConfig),
-		api.OpApps.By(c.configured), api.OpSet.By(c.set), api.OpLeave.By(c.leave), api.OpForceLeave.By(c.forceLeave),
+		api.OpApps.By(c.configured), api.OpSet.By(c.set), api.OpForceLeave.By(c.forceLeave),
+		api.OpLeave.By(c.leave), api.OpLeaveMember.By(c.leaveMember),
 	}
 }
 
@@ -79,6 +82,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 			s.Drained = state.IsDrained(name)
 		}
 		s.Node, s.Addr, s.Status, s.Role = name, m.Addr, string(m.Status), roles[m.ID]
+		s.Temporary = m.IsTemporary()
 		s.Trusted = join.Trusted(state, m.ID, s.Trusted)
 		if s.Tags == nil {
 			s.Tags = map[string]string{}
@@ -89,6 +93,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 		out.Members = append(out.Members, s)
 	}
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.Node, b.Node) })
+	out.Capacity = c.estimateCapacity(all)
 	workers := workersByApp(all)
 	for name := range state.Apps.Names() {
 		out.Apps = append(out.Apps, c.appStatus(name, all, workers[name]))
@@ -191,7 +196,7 @@ func (c *overview) clusterWarnings(s api.Status, all map[string]api.LocalStatus)
 		e := c.cluster.NoQuorum()
 		out = append(out, api.Warning{Code: "no_majority", What: e.Message, Remedy: e.Remedy})
 	} else {
-		out = append(out, turnoutOf(c.cluster.Store.Servers(), c.cluster.Members()).warnings()...)
+		out = append(out, turnoutOf(c.cluster.PermanentServers(), c.cluster.Members()).warnings()...)
 	}
 	for _, m := range s.Members {
 		_, answers := all[m.Node]
@@ -209,7 +214,7 @@ func memberWarning(m api.MemberStatus, answers, quorum, gaveUp bool) (w api.Warn
 		return api.Warning{Code: "server_silent", Subject: m.Node,
 			What:   m.Node + " does not answer: its workers and warnings are missing here",
 			Remedy: "it may have too much to do, or hang; ask again, or look there with: meshnode status"}, true
-	case status != mesh.Failed:
+	case status != mesh.Failed || m.Temporary:
 		return w, false
 	case gaveUp:
 		return api.Warning{Code: "server_given_up", Subject: m.Node, What: fmt.Sprintf("%s (%s) was given up", m.Node, m.Addr),
@@ -347,22 +352,4 @@ func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatu
 	out.Held = rolling && a.Rollout.Held() && done == len(a.Rollout.Nodes)
 	slices.SortFunc(out.Nodes, func(a, b api.NodeProgress) int { return cmp.Compare(a.Node, b.Node) })
 	return out
-}
-
-// leaveWait is how long a leaving node waits for the others to hear of it.
-const leaveWait = 5 * time.Second
-
-// leave takes this node out of the cluster. It returns once the others know; the end of the process follows on its own, after the answer is sent.
-func (c *overview) leave(ctx context.Context, _ api.Request, _ api.None) (api.None, error) {
-	if c.cluster.Alive() <= 1 {
-		return api.None{}, api.Errorf(api.CodeInvalid, "stop the node instead; its configuration is kept", "this is the last server of the cluster, and the configuration would be lost")
-	}
-	c.o.Drain()
-	ctx, cancel := context.WithTimeout(ctx, leaveWait)
-	defer cancel()
-	if err := c.cluster.Gossip.Leave(ctx); err != nil {
-		return api.None{}, fmt.Errorf("say goodbye to the others: %w", err)
-	}
-	c.o.End(ErrLeft)
-	return api.None{}, nil
 }

@@ -43,10 +43,12 @@ func turnoutOf(servers []store.Server, members map[string]mesh.Member) turnout {
 	return t
 }
 
+func (t turnout) isBareMajority() bool { return len(t.voting) == t.votes/2+1 }
+
 // warnings say when the loss of one more server would end changes of the configuration. One that is alone knows.
 func (t turnout) warnings() []api.Warning {
 	all := len(t.voting) + len(t.waiting) + len(t.down)
-	if all < 2 || len(t.voting) != t.votes/2+1 {
+	if all < 2 || !t.isBareMajority() {
 		return nil
 	}
 	who := t.voting[0]
@@ -54,12 +56,14 @@ func (t turnout) warnings() []api.Warning {
 		who = "one more of " + strings.Join(t.voting, ", ")
 	}
 	w := api.Warning{Code: "majority_at_risk",
-		What: fmt.Sprintf("if %s is lost, nothing can be changed until it is back; traffic goes on", who)}
+		What: fmt.Sprintf("if %s is lost, nothing can be changed until it is back; traffic goes on, but apps with total: 1 may stop. "+
+			"A clean shutdown has the same effect", who)}
 	switch {
 	case all < 3:
 		w.Remedy = "add a third server; a small one that takes no workers is enough: meshnode -no-workers -join ..."
 	case len(t.down) > 0:
-		w.Remedy = fmt.Sprintf("start %s again, or add another server", strings.Join(t.down, ", "))
+		w.Remedy = fmt.Sprintf("start %s again, or add another server; remove one that is gone for good with: meshnode force-leave",
+			strings.Join(t.down, ", "))
 	default:
 		w.Remedy = "wait a moment: the other servers get votes as soon as they have the configuration"
 	}

@@ -17,7 +17,7 @@ const unheardAfter = 10 * time.Second
 // listUnheard returns the servers of the configuration that gossip does not know: they were down when the others started, or for a day.
 func (c *overview) listUnheard() []store.Server {
 	members := c.cluster.Members()
-	return slices.DeleteFunc(slices.Clone(c.cluster.Store.Servers()), func(s store.Server) bool {
+	return slices.DeleteFunc(c.cluster.PermanentServers(), func(s store.Server) bool {
 		_, known := members[cluster.ServerName(s.ID)]
 		return known || s.ID == c.cluster.ID
 	})

@@ -12,9 +12,15 @@ import (
 // bridge is a sink of the successor module that emits to an instance of the module we use. Keys come with their type before them, which tells times from
 // other samples.
 type bridge struct {
-	to     *metrics.Metrics
-	timers *sync.Map
-	pauses *sync.Map
+	to         *metrics.Metrics
+	timers     *sync.Map
+	pauses     *sync.Map
+	ignorePeer func(id string) bool
+}
+
+// isIgnored reports whether Raft's labels name a peer that gets no series.
+func (b bridge) isIgnored(labels []successor.Label) bool {
+	return len(labels) > 0 && labels[0].Name == "peer_id" && b.ignorePeer(labels[0].Value)
 }
 
 // sample takes the type off a key, and notes which are times.
@@ -49,7 +55,9 @@ func (b bridge) IncrCounter(key []string, val float32) { b.to.IncrCounter(key[1:
 
 // IncrCounterWithLabels implements the successor's MetricSink.
 func (b bridge) IncrCounterWithLabels(key []string, val float32, labels []successor.Label) {
-	b.to.IncrCounterWithLabels(key[1:], val, convert(labels))
+	if !b.isIgnored(labels) {
+		b.to.IncrCounterWithLabels(key[1:], val, convert(labels))
+	}
 }
 
 // AddSample implements the successor's MetricSink.
@@ -57,6 +65,9 @@ func (b bridge) AddSample(key []string, val float32) { b.to.AddSample(b.sample(k
 
 // AddSampleWithLabels implements the successor's MetricSink.
 func (b bridge) AddSampleWithLabels(key []string, val float32, labels []successor.Label) {
+	if b.isIgnored(labels) {
+		return
+	}
 	task := pausedTask{name: key[len(key)-1]}
 	if len(labels) > 0 {
 		task.peer = labels[0].Value

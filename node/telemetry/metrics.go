@@ -18,7 +18,9 @@ var metricCrowded = []string{"http", "crowded_out"}
 type Metrics struct {
 	*metrics.Metrics
 	Registry *prometheus.Registry
-	timers   *sync.Map // names of times that libraries measure, without the prefix; they are in milliseconds
+	// IgnorePeer names the peers that get no series of their own, because none can be deleted. Set it before BridgeLibraries.
+	IgnorePeer func(id string) bool
+	timers     *sync.Map // names of times that libraries measure, without the prefix; they are in milliseconds
 
 	pauses  sync.Map   // of time.Duration, by pausedTask
 	runtime sync.Mutex // go-metrics does not guard its count of collections
@@ -34,7 +36,9 @@ func (m *Metrics) DiscountGossipPause(task string, d time.Duration) {
 
 // DiscountHeartbeatPause takes a pause off the next duration that Raft reports for a heartbeat to a peer.
 func (m *Metrics) DiscountHeartbeatPause(peer string, d time.Duration) {
-	m.pauses.Store(pausedTask{"heartbeat", peer}, d)
+	if !m.IgnorePeer(peer) {
+		m.pauses.Store(pausedTask{"heartbeat", peer}, d)
+	}
 }
 
 // NewMetrics returns an instance whose names begin with "meshnode", kept in a registry of its own.
@@ -52,7 +56,7 @@ func NewMetrics() (*Metrics, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make the metrics: %w", err)
 	}
-	return &Metrics{Metrics: m, Registry: reg, timers: &sync.Map{}}, nil
+	return &Metrics{Metrics: m, Registry: reg, timers: &sync.Map{}, IgnorePeer: func(string) bool { return false }}, nil
 }
 
 // Count is one figure that is kept as a plain number, and read when somebody asks, perhaps from several goroutines at once.
@@ -95,7 +99,7 @@ func BridgeLibraries(m *Metrics) error {
 		c.EnableHostname = false
 		c.EnableRuntimeMetrics = false // else they come twice
 		c.EnableTypePrefix = true      // the bridge takes it off
-		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers, &m.pauses})
+		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer})
 	})
 	if err != nil {
 		return fmt.Errorf("bridge the libraries' metrics: %w", err)

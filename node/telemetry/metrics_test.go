@@ -180,7 +180,7 @@ func TestRuntimeIsReadAtEachScrape(t *testing.T) {
 
 func TestProbePauseIsNoPartOfTheProbe(t *testing.T) {
 	m := newMetrics(t)
-	b := bridge{m.Metrics, m.timers, &m.pauses}
+	b := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
 	m.DiscountGossipPause("probeNode", 4*time.Second)
 	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 4002, nil)
 	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 3, nil)
@@ -191,7 +191,7 @@ func TestProbePauseIsNoPartOfTheProbe(t *testing.T) {
 
 func TestHeartbeatPauseIsNoPartOfTheHeartbeat(t *testing.T) {
 	m := newMetrics(t)
-	b := bridge{m.Metrics, m.timers, &m.pauses}
+	b := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
 	m.DiscountHeartbeatPause("s3", time.Second)
 	m.DiscountHeartbeatPause("s2", 400*time.Millisecond)
 	b.AddSampleWithLabels([]string{"timer", "raft", "replication", "heartbeat"}, 402, []successor.Label{{Name: "peer_id", Value: "s2"}})

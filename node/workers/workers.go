@@ -80,7 +80,7 @@ func (w *Workers) Wanted(app spec.App) int {
 // Given is how many workers of an app the configuration gives this node. One that is to run once in the cluster is among them while it has to wait for the lease.
 func (w *Workers) Given(app spec.App) int {
 	switch p := app.Placement; {
-	case w.o.Settings.NoWorkers:
+	case w.o.Settings.NoWorkers, w.cluster.IsTemporary() && app.NeedsPermanentServer():
 		return 0
 	// The leader moves the other apps.
 	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) && w.cluster.State().IsDrained(w.cluster.Node):
@@ -101,6 +101,10 @@ const copies = 2
 // Holds reports whether this server keeps the files of an app for the day on which it has to run it, or another server needs them.
 func (w *Workers) Holds(app spec.App) bool {
 	switch {
+	case w.cluster.IsTemporary(): // it fetches what it runs
+		return false
+	case w.cluster.HasTemporary(): // they may be the only servers that run the app
+		return true
 	case w.o.Settings.NoWorkers:
 		return false
 	case app.Placement.Allows(w.cluster.Node, w.o.Settings.Zone, w.o.Settings.Tags):

@@ -133,8 +133,7 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 	isOther := func(h reconcile.Host) bool { return h.Name != node }
 	for _, name := range slices.Sorted(maps.Keys(apps)) {
 		app := apps[name]
-		runs := app.Placed[node] > 0 || app.Placement.Total == 0 && (!m.NoWorkers || m.Drained) &&
-			app.Placement.Allows(node, m.Zone, m.Tags)
+		runs := app.Placed[node] > 0 || app.Placement.Total == 0 && (!m.NoWorkers || m.Drained) && m.MayRun(app)
 		if runs {
 			paths[app.Bundle.Project] = append(paths[app.Bundle.Project], app.Bundle.SharedPaths...)
 		}
@@ -142,7 +141,7 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 		case !runs:
 		case app.Placement.Pinned:
 			losses = append(losses, fmt.Sprintf("%s is pinned to %s, where its data is, and does not move to another server", name, node))
-		case !app.Stopped && !slices.ContainsFunc(mayRun(status, app.Placement), isOther):
+		case !app.Stopped && !slices.ContainsFunc(mayRun(status, app), isOther):
 			losses = append(losses, fmt.Sprintf("%s stops, because no other server may run it", name))
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
+	"slices"
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/node/api"
@@ -11,19 +13,29 @@ import (
 
 func leaveVerb() verb {
 	return verb{
-		name: "leave", brief: "take this server out of the cluster and stop its node",
+		name: "leave", args: "[<server>]", brief: "take a server out of the cluster and stop its node",
 		more: []string{
-			"The other servers stop sending connections here, open ones may finish, and the node ends.",
-			"It names pinned apps and shared files that only this server has, and asks on a terminal.",
+			"Without a name, this server leaves. The others stop sending it connections, open ones may",
+			"finish, and the node ends. It names pinned apps and shared files that only that server has,",
+			"and asks on a terminal.",
 			"To come back, start the node again with -join. systemd does that by itself: run",
-			"systemctl disable meshnode before, and systemctl stop meshnode afterwards.",
+			"systemctl disable meshnode before, and systemctl stop meshnode afterwards. A server that",
+			"you name stays out until its service is started again.",
 		},
-		examples: []string{"meshnode leave"},
+		examples: []string{"meshnode leave", "meshnode leave web-3"},
 		declare: func(fs *flag.FlagSet) action {
 			f, yes := declareChange(fs), declareYes(fs)
+			node := fs.String("node", "", "the server's `name`, in place of the argument")
 			return func(ctx context.Context, c *console, in input) error {
-				if err := in.noArgs(); err != nil {
-					return err
+				names := slices.Concat(in.args, in.after)
+				if fs.Visit(func(given *flag.Flag) {
+					if given.Name == "node" {
+						names = append(names, *node)
+					}
+				}); len(names) > 1 || slices.Contains(names, "") { // an unset variable must not mean this server
+					return usagef("name one server, as `meshnode members` shows it")
+				} else if len(names) == 1 {
+					return f.with(c, func(client *api.Client) error { return f.leaveNamed(ctx, c, client, names[0], *yes) })
 				}
 				if err := f.oneServer(c); err != nil {
 					return err
@@ -75,4 +87,48 @@ func (f *changeFlags) waitEnd(ctx context.Context, client *api.Client) error {
 		}
 	}
 	return errors.New("not waiting any longer; the node ends when its connections are done")
+}
+
+// leaveNamed has a server leave, and waits until it has.
+func (f *changeFlags) leaveNamed(ctx context.Context, c *console, client *api.Client, node string, yes bool) error {
+	if !confirmLoss(ctx, c, client, node, yes) {
+		return quiet{exitRefused}
+	}
+	before, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	if err == nil {
+		_, err = api.Ask(ctx, client, api.OpLeaveMember, api.None{}, node)
+	}
+	if err == nil && !f.detach {
+		err = f.waitLeft(ctx, client, node, before.Node == node)
+	}
+	switch {
+	case err != nil:
+		return err
+	case f.json:
+		return c.printJSON(left{Left: true, Stopped: !f.detach})
+	case f.detach:
+		return c.print("%s leaves the cluster when its connections are done", node)
+	}
+	return c.print("%s has left the cluster", node)
+}
+
+// waitLeft returns when a server has left and lost its vote. If it is the one that is asked, it has when it answers no more.
+func (f *changeFlags) waitLeft(ctx context.Context, client *api.Client, node string, asked bool) error {
+	bounded, cancel := context.WithTimeout(ctx, f.wait)
+	defer cancel()
+	for status, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
+		i := slices.IndexFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node })
+		switch {
+		case errors.As(err, new(*connect.DialError)) && asked:
+			return nil
+		case err != nil && !asked && bounded.Err() == nil:
+			return err
+		case err != nil || asked:
+		case i < 0 || status.Members[i].Status == "left" && status.Members[i].Role == "":
+			return nil
+		case status.Members[i].Status == "left" && !status.Quorum && status.Members[i].Role == "non-voter":
+			return nil
+		}
+	}
+	return fmt.Errorf("not waiting any longer for %s to leave; see: meshnode status", node)
 }

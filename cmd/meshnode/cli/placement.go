@@ -37,7 +37,7 @@ func warnOfJobs(ctx context.Context, c *console, client *api.Client, apps []spec
 
 // runsAtOnce is how many workers a job has in the whole cluster, and on how many servers.
 func runsAtOnce(status api.Status, job spec.App) (workers, servers int) {
-	hosts := mayRun(status, job.Placement)
+	hosts := mayRun(status, job)
 	for _, m := range status.Members {
 		if slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == m.Node }) {
 			workers += cmp.Or(job.Workers, m.Cores, 1)
@@ -47,10 +47,10 @@ func runsAtOnce(status api.Status, job spec.App) (workers, servers int) {
 }
 
 // mayRun are the servers that may run an app.
-func mayRun(status api.Status, p spec.Placement) []reconcile.Host {
+func mayRun(status api.Status, app spec.App) []reconcile.Host {
 	var out []reconcile.Host
 	for _, m := range status.Members {
-		if (m.Status == "alive" || m.Status == "suspect") && !m.NoWorkers && p.Allows(m.Node, m.Zone, m.Tags) {
+		if (m.Status == "alive" || m.Status == "suspect") && !m.NoWorkers && m.MayRun(app) {
 			out = append(out, reconcile.Host{Name: m.Node})
 		}
 	}
@@ -64,7 +64,7 @@ func runsOn(status api.Status, old, app spec.App) string {
 		return ""
 	}
 	placed := map[string]int{}
-	hosts := mayRun(status, p)
+	hosts := mayRun(status, app)
 	if p.Total > 0 {
 		placed = reconcile.Spread(p.Total, old.Placed, hosts)
 	} else {

@@ -28,7 +28,7 @@ func matchServers(have *spec.Cluster, from *snapshotFile, members []api.MemberSt
 		if m.Status != "left" { // one that is down keeps its part
 			s.of[m.Node], s.members[m.Node] = m.Node, m
 		}
-		if m.Status == "alive" && !m.NoWorkers {
+		if m.Status == "alive" && !m.NoWorkers && !m.Temporary {
 			present = append(present, m.Node)
 		}
 	}
@@ -78,7 +78,7 @@ func serversOf(from *snapshotFile) (pinned map[string][]spec.App, named []string
 func barred(apps []spec.App, m api.MemberStatus) string {
 	for _, app := range apps {
 		rule := spec.Placement{Zone: app.Placement.Zone, Tags: app.Placement.Tags}
-		if m.NoWorkers && !m.Drained || !rule.Allows(m.Node, m.Zone, m.Tags) {
+		if m.NoWorkers && !m.Drained || m.Temporary || !rule.Allows(m.Node, m.Zone, m.Tags) {
 			return app.Name
 		}
 	}

@@ -44,6 +44,8 @@ func setVerb() verb {
 			"                    balancer in front, such as 650s for Google Cloud's 600.",
 			"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
 			"                    finding begins and ends. It is kept encrypted.",
+			"target_load=60      the share of their cores, in percent, above which status",
+			"                    wants more servers.",
 		},
 		examples: []string{"meshnode set", "meshnode set address=10.0.0.100", "meshnode set forward=plain", "meshnode set idle_timeout=1h forward=tls"},
 		declare: func(fs *flag.FlagSet) action {

@@ -133,6 +133,9 @@ func headText(s api.Status, width int) string {
 		head.Row("address", addressText(a))
 	}
 	if width == 0 {
+		if s.Capacity != nil {
+			return head.String() + "capacity " + s.Capacity.String() + "\n" // a row would move the others' columns
+		}
 		return head.String()
 	}
 	var lines []string
@@ -143,6 +146,9 @@ func headText(s api.Status, width int) string {
 		} else {
 			lines = append(lines, part)
 		}
+	}
+	if s.Capacity != nil {
+		return strings.Join(lines, "\n") + "\n" + layout.WrapAfter("capacity ", s.Capacity.String(), width)
 	}
 	return strings.Join(lines, "\n") + "\n"
 }
@@ -182,11 +188,11 @@ func membersTable(members []api.MemberStatus, width int) string {
 		"TRUSTED")
 	for _, m := range members {
 		if m.Status == "failed" || m.Status == "left" || m.Uptime == 0 { // what it last said of itself holds no longer, or it says nothing
-			t.Row(m.Node, m.Addr, m.Status, layout.OrDash(m.Role), "-", "-", "-", "-", fmt.Sprint(m.Cores), layout.OrDash(m.Version),
+			t.Row(m.Node, m.Addr, m.Status, top.FormatRole(m), "-", "-", "-", "-", fmt.Sprint(m.Cores), layout.OrDash(m.Version),
 				"-", trustedText(m.Trusted))
 			continue
 		}
-		t.Row(m.Node, m.Addr, m.Status, layout.OrDash(m.Role), layout.HumanShare(m.Load), fmt.Sprint(m.Connections),
+		t.Row(m.Node, m.Addr, m.Status, top.FormatRole(m), layout.HumanShare(m.Load), fmt.Sprint(m.Connections),
 			fmt.Sprint(m.ForwardedIn),
 			fmt.Sprint(m.ForwardedOut), fmt.Sprint(m.Cores), layout.OrDash(m.Version), layout.HumanDuration(m.Uptime),
 			trustedText(m.Trusted))

@@ -72,7 +72,7 @@ func TestMistakes(t *testing.T) {
 		"-insecure lsit": "meshnode: there is no command \"lsit\"; did you mean list?\nsee: meshnode help\n",
 		"list -jsn":      "meshnode: there is no flag -jsn; did you mean -json?\nsee: meshnode help list\n",
 		"status x":       "meshnode: \"x\" is one argument too many\nsee: meshnode help status\n",
-		"leave now":      "meshnode: \"now\" is one argument too many\nsee: meshnode help leave\n",
+		"leave a b":      "meshnode: name one server, as `meshnode members` shows it\nsee: meshnode help leave\n",
 		"reload":         "meshnode: which app? give its name, or all\nsee: meshnode help reload\n",
 		"rollback":       "meshnode: give an app and, if you like, a release: meshnode rollback api 3\nsee: meshnode help rollback\n",
 		"rollback all":   "meshnode: name the app: releases are counted for each by itself\nsee: meshnode help rollback\n",

@@ -18,13 +18,14 @@ const (
 
 // Snapshot is all that a view shows.
 type Snapshot struct {
-	Name    string             `json:"name"` // of the context
-	Status  api.Status         `json:"status"`
-	History []api.Point        `json:"history"`
-	Events  []api.Event        `json:"events"`
-	Workers []api.WorkerStatus `json:"workers,omitempty"` // these two for one app
-	Logs    []api.LogLine      `json:"logs,omitempty"`
-	Missing string             `json:"missing,omitempty"` // why a part is not there
+	Name     string             `json:"name"` // of the context
+	Status   api.Status         `json:"status"`
+	Capacity string             `json:"capacity,omitempty"` // that of Status, in words
+	History  []api.Point        `json:"history"`
+	Events   []api.Event        `json:"events"`
+	Workers  []api.WorkerStatus `json:"workers,omitempty"` // these two for one app
+	Logs     []api.LogLine      `json:"logs,omitempty"`
+	Missing  string             `json:"missing,omitempty"` // why a part is not there
 }
 
 // Source asks a cluster for snapshots. Several views share its answers.
@@ -72,6 +73,9 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 		return Snapshot{}, err
 	}
 	out := Snapshot{Name: s.Name, Status: status}
+	if status.Capacity != nil {
+		out.Capacity = status.Capacity.String()
+	}
 	note := func(err error) {
 		if api.IsUnknownRoute(err) {
 			out.Missing = status.Node + " runs an older version of meshnode, which keeps no history"

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 
 	"meshnode/node"
@@ -40,6 +41,9 @@ func RunNode(ctx context.Context, s config.Settings, o NodeOptions) error {
 		}
 		return nil
 	}
+	if err := node.CheckSettings(s); err != nil { // before the node that serves makes way for this one
+		return err
+	}
 	client, err := keeper.Connect(os.Environ())
 	if err != nil {
 		return fmt.Errorf("reach the node's keeper: %w", err)
@@ -49,7 +53,8 @@ func RunNode(ctx context.Context, s config.Settings, o NodeOptions) error {
 		<-client.Left()
 		os.Exit(1)
 	}()
-	run := node.RunOptions{Out: o.Out, Version: o.Version, Keeper: client}
+	run := node.RunOptions{Out: o.Out, Version: o.Version, Keeper: client,
+		IsService: os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getppid())}
 	if run.App, err = appToPut(ctx, o, client); err != nil {
 		return err
 	}

@@ -56,6 +56,9 @@ func (v *View) Lines() []string {
 		all = append(all, v.scroll(v.drawEvents(true), room)...)
 	default:
 		top := append(v.drawFindings(room/2+1, false), line{}, v.drawChart(), line{})
+		if c := v.Status.Capacity; c != nil && v.tab != tabApps {
+			top = append(top, line{"", "  " + c.String()}, line{})
+		}
 		events := v.drawEvents(false)
 		table := v.drawTable(room - len(top) - min(len(events), 3) - 1)
 		all = slices.Concat(all, top, table, []line{{}}, events)
@@ -204,7 +207,7 @@ func (v *View) listRows() (head []string, rows []row) {
 	} else {
 		head = []string{"SERVER", "STATUS", "ROLE", ">CPU", ">FREE MEMORY", ">FREE DISK", ">CONNS"}
 		for _, m := range v.Status.Members {
-			cells := []string{m.Node, m.Status, layout.OrDash(m.Role), "-", "-", "-", "-"}
+			cells := []string{m.Node, m.Status, FormatRole(m), "-", "-", "-", "-"}
 			if m.Free != nil {
 				copy(cells[3:], []string{layout.HumanShare(m.Load), layout.HumanBytes(m.Free.Memory), layout.HumanBytes(m.Free.Disk),
 					fmt.Sprint(m.Connections)})
@@ -272,4 +275,12 @@ func (v *View) drawApp(room int) []line {
 		lines = append(lines, line{"", fmt.Sprintf("  %s@%s  %s", l.Worker, l.Node, l.Text)})
 	}
 	return lines
+}
+
+// FormatRole writes what a server is to the others.
+func FormatRole(m api.MemberStatus) string {
+	if m.Temporary && (m.Role == "" || m.Role == "non-voter") {
+		return "temporary"
+	}
+	return layout.OrDash(m.Role)
 }

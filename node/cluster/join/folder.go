@@ -15,6 +15,7 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"meshnode/mesh"
 	"meshnode/node/config"
 	"meshnode/store"
 	"meshnode/store/wholefile"
@@ -22,7 +23,7 @@ import (
 
 // Identity is who this server is: made once with its data folder and never used again after that is lost.
 type Identity struct {
-	ID      string    `json:"id"`   // "<node>-<8 hex digits>"
+	ID      string    `json:"id"`   // "<node>-<8 hex digits>", with mesh.TemporaryMark before the digits of a temporary server
 	Label   string    `json:"node"` // the name at the time of making
 	Created time.Time `json:"created"`
 }
@@ -96,11 +97,11 @@ func (f *Folder) Path(name string) string { return filepath.Join(f.Dir, name) }
 func (f *Folder) Close() { f.lock.Close() }
 
 // identity reads who this server is, or makes it up at the first start.
-func (f *Folder) identity(node string) (Identity, error) {
+func (f *Folder) identity(node string, temporary bool) (Identity, error) {
 	path := f.Path(IdentityFile)
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return f.newIdentity(node)
+		return f.newIdentity(node, temporary)
 	}
 	var id Identity
 	if err == nil {
@@ -112,16 +113,23 @@ func (f *Folder) identity(node string) (Identity, error) {
 	if err != nil {
 		return Identity{}, fmt.Errorf("%s cannot be read (%w); restore it from a backup, or empty the data folder to join as a new server", path, err)
 	}
+	if mesh.IsTemporary(id.ID) != temporary { // CheckTemporary has found that it is no member
+		return f.newIdentity(node, temporary)
+	}
 	return id, nil
 }
 
 // newIdentity makes a new identity, in place of the one there is.
-func (f *Folder) newIdentity(node string) (Identity, error) {
+func (f *Folder) newIdentity(node string, temporary bool) (Identity, error) {
 	var b [4]byte
 	if _, err := rand.Read(b[:]); err != nil {
 		return Identity{}, fmt.Errorf("make an identity: %w", err)
 	}
-	id := Identity{ID: node + "-" + hex.EncodeToString(b[:]), Label: node, Created: time.Now().UTC()}
+	mark := ""
+	if temporary {
+		mark = mesh.TemporaryMark
+	}
+	id := Identity{ID: node + "-" + mark + hex.EncodeToString(b[:]), Label: node, Created: time.Now().UTC()}
 	raw, err := json.MarshalIndent(id, "", "  ")
 	if err == nil {
 		err = wholefile.Write(f.Path(IdentityFile), append(raw, '\n'), 0o600)
@@ -146,6 +154,6 @@ func (f *Folder) Reset(node string) error {
 	if err := store.Remove(f.Path("raft")); err != nil {
 		return fmt.Errorf("remove the configuration of the former cluster: %w", err)
 	}
-	_, err := f.newIdentity(node)
+	_, err := f.newIdentity(node, false) // a start with -temporary replaces it
 	return err
 }

@@ -33,32 +33,32 @@ func TestFolderIsLocked(t *testing.T) {
 
 func TestIdentityStays(t *testing.T) {
 	f := openTestFolder(t)
-	first, err := f.identity("a")
+	first, err := f.identity("a", false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := f.identity("renamed")
+	again, err := f.identity("renamed", false)
 	if err != nil || again.ID != first.ID {
 		t.Errorf("identity %q became %q, %v", first.ID, again.ID, err)
 	}
 	if err := os.WriteFile(f.Path("identity.json"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.identity("a"); err == nil || !strings.Contains(err.Error(), "restore it") {
+	if _, err := f.identity("a", false); err == nil || !strings.Contains(err.Error(), "restore it") {
 		t.Errorf("a damaged identity: %v, want the remedy", err)
 	}
 }
 
 func TestResetMakesAnotherIdentity(t *testing.T) {
 	f := openTestFolder(t)
-	first, err := f.identity("a")
+	first, err := f.identity("a", false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Reset("a"); err != nil {
 		t.Fatal(err)
 	}
-	if second, err := f.identity("a"); err != nil || second.ID == first.ID {
+	if second, err := f.identity("a", false); err != nil || second.ID == first.ID {
 		t.Errorf("after a reset: %q, %v; want another identity than %q", second.ID, err, first.ID)
 	}
 }

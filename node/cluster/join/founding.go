@@ -12,7 +12,7 @@ import (
 // founds reports whether a new server with these settings may found a cluster: without an address to join, or when the first one is its
 // own, so that the same command line works on every server.
 func founds(s config.Settings) bool {
-	return len(s.Join) == 0 || own(s.Join[0], s)
+	return !s.Temporary && (len(s.Join) == 0 || own(s.Join[0], s))
 }
 
 // own reports whether a join address, resolved now, is this server's.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 
+	"meshnode/mesh"
 	"meshnode/node/api"
 )
 
@@ -38,6 +39,11 @@ func (j *Joiner) greeted(ctx context.Context, _ api.Request, from api.Hello) (ap
 			if err := j.stillThere(ctx, from, m.Addr); err != nil {
 				return mine, err
 			}
+		}
+	}
+	if mesh.IsTemporary(from.ID) && mine.Unseen {
+		if err := j.checkMembersKnowTemporary(); err != nil {
+			return mine, err
 		}
 	}
 	if yields(mine, from) {

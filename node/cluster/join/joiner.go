@@ -73,7 +73,10 @@ func (e *YieldError) Error() string {
 // Open settles who this server is, with which key, and opens the peer port, which is the caller's to close. after is the cluster for which the former life of this
 // node gave up its own; nil = there was none. It waits for as long as it takes to be admitted where there is no key.
 func Open(ctx context.Context, o Options, after *YieldError) (*Joiner, error) {
-	id, err := o.Folder.identity(o.Settings.Node)
+	if err := CheckTemporary(o.Settings); err != nil {
+		return nil, err
+	}
+	id, err := o.Folder.identity(o.Settings.Node, o.Settings.Temporary)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +90,7 @@ func Open(ctx context.Context, o Options, after *YieldError) (*Joiner, error) {
 	j := &Joiner{o: o, log: o.Logger, dir: o.Folder, Self: Self{Identity: id, Started: time.Now(), Join: o.Settings.Join}}
 	j.Cluster = &cluster.View{Node: o.Settings.Node, ID: id.ID, Version: o.Version, Logger: o.Logger}
 	j.Founder = !old && after == nil && founds(o.Settings)
-	j.contacts.mayFound = !old && after == nil && !j.Founder
+	j.contacts.mayFound = !old && after == nil && !j.Founder && !o.Settings.Temporary
 	if after != nil {
 		j.Join = append([]string{after.Addr}, o.Settings.Join...)
 	}

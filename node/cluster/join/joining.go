@@ -29,7 +29,8 @@ const (
 
 // hello is how this server describes itself to a peer.
 func (j *Joiner) hello() api.Hello {
-	h := api.Hello{Node: j.Cluster.Node, ID: j.ID, Addr: j.Addr, Version: j.o.Version, Protocol: protocol, Members: 1}
+	h := api.Hello{Node: j.Cluster.Node, ID: j.ID, Addr: j.Addr, Version: j.o.Version, Protocol: protocol, Members: 1,
+		KnowsTemporary: true}
 	if j.Cluster.Store == nil {
 		return h
 	}
@@ -221,6 +222,8 @@ func (j *Joiner) joinBy(ctx context.Context, addr string) (member bool, err erro
 		return false, otherProtocol(h, mine)
 	case h.Cluster == "":
 		return false, errWaits
+	case j.Cluster.IsTemporary() && !h.KnowsTemporary:
+		return false, olderServerError(h.Node)
 	case (mine.Cluster == "" || mine.Cluster == h.Cluster) && !j.noteGreeting(h, via, true):
 		return false, errUnsettled
 	case mine.Cluster == h.Cluster && j.isMember(h) && !h.Unseen:

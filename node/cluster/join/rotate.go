@@ -101,7 +101,7 @@ func (r *rotation) find(force bool) error {
 		r.names = append(r.names, m.Name)
 	}
 	slices.Sort(r.names)
-	for _, s := range r.j.Cluster.Store.Servers() {
+	for _, s := range r.j.Cluster.PermanentServers() {
 		if !up[s.ID] {
 			r.left = append(r.left, r.nameOf(s))
 		}

@@ -152,7 +152,7 @@ func (p *placer) endedEverywhere(app spec.App, all map[string]api.LocalStatus) b
 			return false
 		}
 	}
-	for _, s := range p.store.Servers() { // one that gossip has not heard of since the cluster was started may come any moment
+	for _, s := range p.l.cluster.PermanentServers() { // one that gossip has not heard of since the cluster was started may come any moment
 		if name := cluster.ServerName(s.ID); p.l.cluster.Members()[name].ID == "" && !p.l.grants.take(name) {
 			return false
 		}
@@ -180,10 +180,10 @@ func (p *placer) hosts(app spec.App, busy map[string]int, all map[string]api.Loc
 	members := p.l.cluster.Members()
 	for name, m := range members {
 		has, drained := app.Placed[name], p.store.State().IsDrained(name)
-		up := m.Status.Up() && p.store.IsServer(m.ID) && !all[name].Member.NoWorkers && !drained
+		up := m.Status.Up() && p.store.IsServer(m.ID) && !all[name].Member.NoWorkers && !drained && !m.IsTemporary()
 		switch {
 		case !app.Placement.Allows(name, m.Zone, m.Tags):
-		case drained && !app.Placement.Pinned && m.Status.Up():
+		case (drained || m.IsTemporary()) && !app.Placement.Pinned && m.Status.Up():
 		case has == 0 && up, has > 0 && !p.over(app, name):
 			out = append(out, reconcile.Host{Name: name, Busy: busy[name] - has, Away: !up})
 		}

@@ -153,7 +153,7 @@ func (d *Doctor) servers(app spec.App, noWorkers []string) (n int) {
 		return len(app.Placed)
 	}
 	for name, m := range d.o.Joiner.Cluster.Members() {
-		if m.Status.Up() && !slices.Contains(noWorkers, name) && app.Placement.Allows(name, m.Zone, m.Tags) {
+		if m.Status.Up() && !slices.Contains(noWorkers, name) && cluster.MayRun(app, m) {
 			n++
 		}
 	}

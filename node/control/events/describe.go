@@ -11,6 +11,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -168,11 +169,11 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 	return e
 }
 
-// describeMembers returns what has become of the other servers. Of the servers that see it, only the first by name says so.
+// describeMembers returns what has become of the other servers. Of the servers that see it, only the first keeper says so.
 // It cannot tell whether the other one has failed or it is cut off itself: the finding of the majority says that later.
 func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
 	for _, m := range now {
-		if m.Status.Up() && m.Name < self && before[m.Name].Status.Up() {
+		if m.Status.Up() && m.Name != self && cluster.CompareKeepers(m, mesh.Member{Name: self, ID: now[self].ID}) < 0 && before[m.Name].Status.Up() {
 			return nil
 		}
 	}
@@ -183,6 +184,8 @@ func describeMembers(before, now map[string]mesh.Member, self string, wasStoppin
 			continue
 		case m.Status == mesh.Left:
 			e.Text = name + " has left the cluster"
+		case m.Status == mesh.Failed && m.IsTemporary():
+			e.Text = "the temporary server " + name + " is gone"
 		case m.Status == mesh.Failed && wasStopping(m):
 			e.Text, e.Severity = name+" has stopped", api.SeverityWarning
 		case m.Status == mesh.Failed:

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/store/spec"
@@ -92,15 +91,6 @@ func (r *Recorder) News() <-chan struct{} { return r.news }
 // MembersChanged has new keepers get the events. It does not block.
 func (r *Recorder) MembersChanged() { signal(r.wake) }
 
-// listKeepers returns the other servers that keep all events, and whether this one does.
-func (r *Recorder) listKeepers() (others []mesh.Member, self bool) {
-	all := append(r.cluster.Others(), mesh.Member{Name: r.cluster.Node})
-	slices.SortFunc(all, func(a, b mesh.Member) int { return cmp.Compare(a.Name, b.Name) })
-	all = all[:min(len(all), keepers)]
-	others = slices.DeleteFunc(slices.Clone(all), func(m mesh.Member) bool { return m.Name == r.cluster.Node })
-	return others, len(others) < len(all)
-}
-
 // Run writes and sends the events, and records the changes of the configuration, until ctx ends.
 func (r *Recorder) Run(ctx context.Context) {
 	var following sync.WaitGroup
@@ -134,7 +124,7 @@ func (r *Recorder) followConfiguration(ctx context.Context) {
 	r.cluster.AwaitCurrent(ctx) // what has happened while this server was away is no news
 	var before *spec.Cluster
 	for now := range r.cluster.Store.Watch(ctx) {
-		if _, self := r.listKeepers(); self && before != nil && before.ID != "" {
+		if _, self := r.cluster.Keepers(keepers); self && before != nil && before.ID != "" {
 			for _, e := range DescribeChange(before, now) {
 				r.Record(e)
 			}
@@ -145,7 +135,7 @@ func (r *Recorder) followConfiguration(ctx context.Context) {
 
 // sendCopies gives each keeper what it has not got from here, and reports whether all have taken it.
 func (r *Recorder) sendCopies(ctx context.Context) (ok bool) {
-	others, _ := r.listKeepers()
+	others, _ := r.cluster.Keepers(keepers)
 	next, alert := make([]copied, len(others)), r.alert.Swap(false)
 	var sending sync.WaitGroup
 	var failed atomic.Bool
@@ -209,7 +199,7 @@ func (r *Recorder) list(_ context.Context, _ api.Request, q api.EventQuery) ([]a
 func (r *Recorder) Gather(ctx context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	others, _ := r.listKeepers()
+	others, _ := r.cluster.Keepers(keepers)
 	var all []api.Event
 	for _, a := range cluster.Ask(ctx, r.cluster, others, func(context.Context) ([]api.Event, error) { return r.List(q), nil },
 		func(ctx context.Context, peer *api.Client) ([]api.Event, error) {

@@ -19,7 +19,7 @@ func (r *Recorder) RecordStop(ctx context.Context) {
 	r.Add(e)
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	others, _ := r.listKeepers()
+	others, _ := r.cluster.Keepers(keepers)
 	// A keeper that misses it gets it after the next start.
 	cluster.Ask(ctx, r.cluster, others, func(context.Context) (api.None, error) { return api.None{}, nil },
 		func(ctx context.Context, peer *api.Client) (api.None, error) {

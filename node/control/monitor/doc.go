@@ -5,4 +5,5 @@
 // Errors: what cannot be measured is missing from the evidence, and the finding then names no cause.
 //
 // Read monitor.go, inspect.go and waits.go (what a server sees of its workers), then findings.go (all servers together).
+// usage.go measures for package capacity.
 package monitor

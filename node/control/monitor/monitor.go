@@ -38,6 +38,7 @@ type Options struct {
 	Cluster *cluster.View
 	Plane   *dataplane.Plane
 	Sampler *load.Sampler
+	Cores   int // that workers may use
 	// Changed is called when an app has begun or ceased to be slow or to fail. It does not block.
 	Changed func()
 }
@@ -46,6 +47,7 @@ type Options struct {
 type Monitor struct {
 	o         Options
 	inspector *inspector
+	meter     *usageMeter
 
 	mu         sync.Mutex // guards all below
 	history    *history.History
@@ -76,7 +78,8 @@ type appState struct {
 
 // New returns a monitor that has seen nothing.
 func New(o Options) *Monitor {
-	return &Monitor{o: o, inspector: newInspector(o), history: history.New(time.Now()), apps: make(map[string]*appState)}
+	return &Monitor{o: o, inspector: newInspector(o), meter: newUsageMeter(o), history: history.New(time.Now()),
+		apps: make(map[string]*appState)}
 }
 
 // Run takes a step every five seconds, until ctx ends.
@@ -91,6 +94,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	tick := time.NewTicker(history.Step)
 	defer tick.Stop()
 	for {
+		m.meter.takeStep(m.listCauses())
 		for name, v := range m.takeStep() {
 			diagnoses.Go(func() { m.diagnose(ctx, name, v) })
 		}
@@ -290,7 +294,7 @@ func (a *appState) takeCause(found api.SlowCause) {
 // chooseServers returns some other servers that have workers of an app. Most requests stay on the server that they reach.
 func (m *Monitor) chooseServers(app spec.App) []mesh.Member {
 	others := slices.DeleteFunc(m.o.Cluster.Others(), func(peer mesh.Member) bool {
-		return len(app.Placed) > 0 && app.Placed[peer.Name] == 0 || !app.Placement.Allows(peer.Name, peer.Zone, peer.Tags)
+		return len(app.Placed) > 0 && app.Placed[peer.Name] == 0 || !cluster.MayRun(app, peer)
 	})
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return others[:min(len(others), inspected-1)]

@@ -84,10 +84,11 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// isFirst reports whether no server that is up has a watcher and an earlier name. One of another version is asked whether it has.
+// isFirst reports whether no server that is up has a watcher and comes earlier. One of another version is asked whether it has.
 func (w *Watcher) isFirst(ctx context.Context) bool {
 	v := w.o.Cluster
-	earlier := slices.DeleteFunc(v.Others(), func(m mesh.Member) bool { return m.Name > v.Node })
+	self := mesh.Member{Name: v.Node, ID: v.ID}
+	earlier := slices.DeleteFunc(v.Others(), func(m mesh.Member) bool { return cluster.CompareKeepers(m, self) > 0 })
 	if slices.ContainsFunc(earlier, func(m mesh.Member) bool { return m.Version == v.Version }) {
 		return false
 	}

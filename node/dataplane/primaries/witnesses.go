@@ -27,7 +27,7 @@ func (b *Board) witnesses(name string) (out []witness, voters int) {
 	if app.Service.Connect == "" && app.Placement.Total == 1 { // its lease keeps it from running twice
 		return nil, 0
 	}
-	servers := b.cluster.Store.Servers()
+	servers := b.cluster.PermanentServers()
 	members := b.cluster.Members()
 	for _, s := range servers {
 		m, known := members[cluster.ServerName(s.ID)]

@@ -22,6 +22,14 @@ func UsableCores(root string) int {
 	return max(n, 1)
 }
 
+// ExactCores is UsableCores with the fraction of a quota.
+func ExactCores(root string) float64 {
+	if q := quota(root); q > 0 {
+		return min(q, float64(affinity()))
+	}
+	return float64(affinity())
+}
+
 func affinity() int {
 	var set unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &set); err != nil {

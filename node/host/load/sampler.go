@@ -43,7 +43,10 @@ type Sampler struct {
 	procs map[int]process
 }
 
-type cpuTime struct{ busy, all uint64 }
+type cpuTime struct {
+	busy, all uint64
+	cores     int
+}
 
 type process struct {
 	start uint64 // tells a process from a later one with its number
@@ -78,6 +81,13 @@ func (s *Sampler) Busy() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.busy
+}
+
+// Cores is the number of cores that Busy is a share of.
+func (s *Sampler) Cores() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total.cores
 }
 
 // Process is what the process pid used at the last sample.
@@ -115,7 +125,9 @@ func (s *Sampler) read(name string) []byte {
 
 // cpu reads the first line of /proc/stat: jiffies by kind, of which idle and iowait are not busy.
 func (s *Sampler) cpu() (c cpuTime) {
-	line, _, _ := bytes.Cut(s.read("stat"), []byte("\n"))
+	stat := s.read("stat")
+	c.cores = bytes.Count(stat, []byte("\ncpu"))
+	line, _, _ := bytes.Cut(stat, []byte("\n"))
 	for i, f := range strings.Fields(string(line)) {
 		n, err := strconv.ParseUint(f, 10, 64)
 		if err != nil || i > 8 { // guest time is in user time already

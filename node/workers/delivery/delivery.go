@@ -47,9 +47,10 @@ type Delivery struct {
 	places  chan struct{} // one for each server that is given something
 	arrived chan struct{} // has one when a folder is ready
 
-	mu      sync.Mutex
-	parcels map[string]*parcel // by the path of their folder
-	making  map[string]*parcel // the latest that works on each folder, also if it is cancelled
+	mu       sync.Mutex
+	parcels  map[string]*parcel // by the path of their folder
+	making   map[string]*parcel // the latest that works on each folder, also if it is cancelled
+	followed uint64             // the index of the configuration that parcels are for
 
 	collector *collector
 	handOvers *handOvers
@@ -109,6 +110,7 @@ func (d *Delivery) Run(ctx context.Context) {
 func (d *Delivery) follow(ctx context.Context, c *spec.Cluster, work *sync.WaitGroup) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.followed = c.Index
 	wanted := make(map[string]bool)
 	want := func(a spec.App, dir string, packed bool) {
 		if wanted[dir] = true; d.parcels[dir] != nil {
@@ -179,8 +181,11 @@ func (d *Delivery) Located(app spec.App, text string) string {
 
 // State is how far the files of an app are here; nil where there is nothing to be brought.
 func (d *Delivery) State(app spec.App) *api.Delivery {
-	if app.Bundle.IsZero() || app.Stopped || d.o.Given(app) == 0 {
+	if app.Bundle.IsZero() || app.Stopped {
 		return nil
+	}
+	if d.o.Given(app) == 0 {
+		return awaitedCopy(d, app)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -193,6 +198,24 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 	}
 	out.Folder, out.Shared = dir, d.shared(app)
 	return &out
+}
+
+// awaitedCopy is how far the packed files of an app are, while they are still on their way and the servers that run it may be temporary.
+// A copy that cannot be made does not stop a deploy.
+func awaitedCopy(d *Delivery, app spec.App) *api.Delivery {
+	if !d.o.Cluster.HasTemporary() || !d.o.Holds(app) {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch p := d.parcels[filepath.Join(d.o.Folder, chunksFolder, app.Bundle.Name)]; {
+	case p == nil && d.followed < app.Modified:
+		return &api.Delivery{Bundle: app.Bundle.Name}
+	case p == nil || p.state.Ready || p.state.Error != "":
+		return nil
+	default:
+		return new(p.state)
+	}
 }
 
 // SharedFolders names the folders of projects in which this server keeps shared files.

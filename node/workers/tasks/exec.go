@@ -66,7 +66,7 @@ func (r *Runner) chooseServer(ctx context.Context, app spec.App, wanted string) 
 	for name, status := range r.o.Gather(ctx, api.Brief()) {
 		m := status.Member
 		if app.Placed[name] > 0 ||
-			len(app.Placed) == 0 && !m.NoWorkers && !r.o.Cluster.State().IsDrained(name) && app.Placement.Allows(name, m.Zone, m.Tags) {
+			len(app.Placed) == 0 && !m.NoWorkers && !r.o.Cluster.State().IsDrained(name) && m.MayRun(app) {
 			names = append(names, name)
 		}
 	}

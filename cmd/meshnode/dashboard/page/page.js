@@ -91,8 +91,9 @@ function appRow(a, status, view) {
 
 function serverRow(m, status) {
   const answers = m.uptime_seconds > 0;
-  return { severity: m.status === 'left' ? 'note' : worst(status.warnings.filter((f) => f.subject === m.node)),
-    cells: [m.node, m.status === 'alive' ? m.role || '-' : m.status, answers ? percent(m.load) : '-', m.free ? bytes(m.free.memory_bytes) : '-',
+  const role = m.temporary && (!m.role || m.role === 'non-voter') ? 'temporary' : m.role || '-';
+  return { severity: m.status === 'left' || (m.temporary && m.status === 'failed') ? 'note' : worst(status.warnings.filter((f) => f.subject === m.node)),
+    cells: [m.node, m.status === 'alive' ? role : m.status, answers ? percent(m.load) : '-', m.free ? bytes(m.free.memory_bytes) : '-',
       m.free ? bytes(m.free.disk_bytes) : '-', answers ? String(m.connections) : '-'] };
 }
 
@@ -102,11 +103,12 @@ function workerRow(w) {
       String(w.restarts), String(w.release)] };
 }
 
-function drawTables({ status, workers }, view) {
+function drawTables({ status, workers, capacity }, view) {
   if (view.app) return drawTable(['Workers', 'Status', 'CPU', 'Memory', '+Connections', '+Restarts', '+Release'], (workers ?? []).map(workerRow));
   return [drawTable(['Apps', 'p50', 'p99', 'Failed', '+Requests/s', 'Workers', '+Memory', '+Release'],
     status.apps.map((a) => appRow(a, status, view))),
-  drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections'], status.members.map((m) => serverRow(m, status)))];
+  drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections'], status.members.map((m) => serverRow(m, status))),
+  capacity && el('p', { class: 'dim' }, `Capacity: ${capacity}`)];
 }
 
 // drawEvents shows the newest first. Of the crashes, runs or failovers of one app it shows the last, so that they hide nothing else.
