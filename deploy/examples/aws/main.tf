@@ -1,5 +1,5 @@
-# A scaling group on AWS whose servers join by themselves: tofu init && tofu apply. All run the text of ../cloud-init.yaml.
-# The first server has a fixed address, which the others join at. It founds the cluster, and is one like the others from then on.
+# Three permanent servers and a scaling group of temporary ones on AWS: tofu init && tofu apply. All run the text of ../cloud-init.yaml.
+# The permanent servers have fixed addresses and all votes, so the group may shut its servers down at any time. Send clients to them.
 
 terraform {
   required_version = ">= 1.6"
@@ -38,9 +38,9 @@ variable "instance_type" {
 }
 
 variable "servers" {
-  description = "Least and greatest number of servers beside the first"
+  description = "Least and greatest number of temporary servers. The group measures its own servers, so it needs one"
   type        = object({ min = number, max = number })
-  default     = { min = 2, max = 10 }
+  default     = { min = 1, max = 10 }
 }
 
 data "aws_subnet" "servers" {
@@ -48,10 +48,14 @@ data "aws_subnet" "servers" {
 }
 
 locals {
-  first = cidrhost(data.aws_subnet.servers.cidr_block, 10)
-  key   = replace(file("${path.module}/../cloud-init.yaml"), "mk1-...", var.cluster_key)
-  join  = replace(local.key, "MESHNODE_JOIN=10.0.0.10", "MESHNODE_JOIN=${local.first}")
-  boot  = replace(local.join, "https://packages.example.com/meshnode.deb", var.package_url)
+  permanent = [for i in range(3) : cidrhost(data.aws_subnet.servers.cidr_block, 10 + i)]
+  join      = "MESHNODE_JOIN=${join(",", local.permanent)}"
+  key       = replace(file("${path.module}/../cloud-init.yaml"), "mk1-...", var.cluster_key)
+  package   = replace(local.key, "https://packages.example.com/meshnode.deb", var.package_url)
+  boot = {
+    permanent = replace(local.package, "MESHNODE_JOIN=10.0.0.10", local.join)
+    temporary = replace(local.package, "MESHNODE_JOIN=10.0.0.10", "${local.join}\n      MESHNODE_TEMPORARY=true")
+  }
 }
 
 resource "aws_security_group" "servers" {
@@ -83,38 +87,51 @@ resource "aws_security_group" "servers" {
 }
 
 resource "aws_launch_template" "server" {
-  name_prefix            = "meshnode-"
+  for_each               = toset(["permanent", "temporary"])
+  name_prefix            = "meshnode-${each.key}-"
   image_id               = var.image_id
   instance_type          = var.instance_type
-  user_data              = base64encode(local.boot)
+  user_data              = base64encode(local.boot[each.key])
   vpc_security_group_ids = [aws_security_group.servers.id]
-}
 
-resource "aws_instance" "first" {
-  subnet_id  = var.subnet_id
-  private_ip = local.first
-
-  launch_template {
-    id      = aws_launch_template.server.id
-    version = aws_launch_template.server.latest_version
+  # Without it the group sees the CPU only every five minutes.
+  monitoring {
+    enabled = each.key == "temporary"
   }
 }
 
-resource "aws_autoscaling_group" "others" {
+resource "aws_instance" "permanent" {
+  count      = 3
+  subnet_id  = var.subnet_id
+  private_ip = local.permanent[count.index]
+
+  launch_template {
+    id      = aws_launch_template.server["permanent"].id
+    version = aws_launch_template.server["permanent"].latest_version
+  }
+
+  # A new image would replace all three at once, and the cluster's configuration with them. Use -replace on one at a time.
+  lifecycle {
+    ignore_changes = [launch_template]
+  }
+}
+
+resource "aws_autoscaling_group" "temporary" {
   name_prefix         = "meshnode-"
   vpc_zone_identifier = [var.subnet_id]
   min_size            = var.servers.min
   max_size            = var.servers.max
+  depends_on          = [aws_instance.permanent] # it could take one of their addresses
 
   launch_template {
-    id      = aws_launch_template.server.id
+    id      = aws_launch_template.server["temporary"].id
     version = "$Latest"
   }
 }
 
 resource "aws_autoscaling_policy" "cpu" {
   name                   = "cpu"
-  autoscaling_group_name = aws_autoscaling_group.others.name
+  autoscaling_group_name = aws_autoscaling_group.temporary.name
   policy_type            = "TargetTrackingScaling"
 
   target_tracking_configuration {

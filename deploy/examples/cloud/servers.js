@@ -59,8 +59,9 @@ const isThisJob = (job) => job.node === need('MESHNODE_NODE') && `${job.app}/${j
 
 // survey returns the servers, and whether this job is the one that acts. It fails without a majority.
 async function survey() {
-  const { members } = await cluster();
-  const jobs = await run('meshnode', ['list', '-json', need('MESHNODE_APP')], 5);
+  const members = (await cluster()).members.filter((m) => !m.temporary); // they may vanish, so clients are never sent there
+  const all = await run('meshnode', ['list', '-json', need('MESHNODE_APP')], 5);
+  const jobs = all.filter((job) => members.some((m) => m.node === job.node));
   const proven = jobs.filter((job) => job.pid > 0 && (job.uptime_seconds * 1000 > PROOF || jobs.every(isThisJob)));
   const [first] = proven.sort((a, b) => (`${a.node}/${a.worker}` < `${b.node}/${b.worker}` ? -1 : 1));
   for (const node of history.keys()) if (!members.some((m) => m.node === node)) history.delete(node);
