@@ -36,6 +36,8 @@ type Host struct {
 	lab  *Lab
 	Name string
 	IP   string
+	// Cgroup is the folder of the control group in which commands start from now on; empty for none.
+	Cgroup string
 
 	number int
 	ns     string // network namespace, "" on loopback

@@ -201,6 +201,10 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	if h.ns == "" {
 		return exec.Command(name, args...)
 	}
+	if h.Cgroup != "" { // ip hides the cgroups behind a /sys of its own, and the node could not read its quota
+		return exec.Command("sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, h.Cgroup,
+			"nsenter", "--net=/run/netns/" + h.ns, name}, args...)...)
+	}
 	return exec.Command("ip", append([]string{"netns", "exec", h.ns, name}, args...)...)
 }
 

@@ -59,7 +59,7 @@ func (w *world) holds() error {
 		return err
 	}
 	var first api.Status
-	for i, name := range w.now.up() {
+	for i, name := range w.now.running() {
 		s, err := w.nodes[name].Status()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -92,14 +92,17 @@ func (w *world) agrees(first, s api.Status) error {
 		if m.Status == "alive" {
 			alive = append(alive, m.Node)
 		}
+		if m.Node == temporary && (m.Role == "voter" || m.Role == "leader") {
+			return fmt.Errorf("the temporary server is a %s", m.Role)
+		}
 	}
 	switch {
 	case s.Leader == "" || s.Leader != first.Leader || !s.Quorum:
 		return fmt.Errorf("leader %q, elsewhere %q, majority %v", s.Leader, first.Leader, s.Quorum)
 	case s.Index != first.Index:
 		return fmt.Errorf("configuration %d, elsewhere %d", s.Index, first.Index)
-	case !slices.Equal(alive, w.now.up()):
-		return fmt.Errorf("%s are alive, want %s", list(alive), list(w.now.up()))
+	case !slices.Equal(alive, w.now.running()):
+		return fmt.Errorf("%s are alive, want %s", list(alive), list(w.now.running()))
 	}
 	return nil
 }
@@ -113,7 +116,7 @@ func (w *world) wanted(name string) int {
 	case f.once:
 		return a.workers
 	default:
-		return a.workers * len(w.now.up())
+		return a.workers * len(w.now.running())
 	}
 }
 
@@ -157,6 +160,8 @@ func (w *world) staffed(s api.Status, workers []api.WorkerStatus) error {
 			return fmt.Errorf("worker %s/%s on %s has release %d, want %d", x.App, x.Worker, x.Node, x.Release, release[x.App])
 		case x.Status != "ready" && f.every == 0:
 			return fmt.Errorf("worker %s/%s on %s is %s", x.App, x.Worker, x.Node, x.Status)
+		case f.once && x.Node == temporary:
+			return fmt.Errorf("%s runs on the temporary server", x.App)
 		case f.home != "" && x.Node != f.home:
 			return fmt.Errorf("%s runs on %s, want %s", x.App, x.Node, f.home)
 		case f.renewed > 0 && x.Uptime > (f.renewed+returning).Seconds():

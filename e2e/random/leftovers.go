@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,7 +26,7 @@ func (w *world) finish() error {
 	var ends sync.WaitGroup
 	out := make([]error, len(w.names))
 	for i, name := range w.names {
-		if w.now.servers[name] == up {
+		if slices.Contains(w.now.running(), name) {
 			ends.Go(func() {
 				begun := time.Now()
 				out[i] = errors.Join(w.stop(name), w.files(name))
@@ -67,7 +68,7 @@ const spareDescriptors = 16
 func (w *world) descriptors(name string) error {
 	var now []string
 	for begun := time.Now(); time.Since(begun) < returning; time.Sleep(200 * time.Millisecond) {
-		if now = descriptors(w.nodes[name]); len(now) <= w.idle+spareDescriptors*(len(w.now.up())-1) {
+		if now = descriptors(w.nodes[name]); len(now) <= w.idle+spareDescriptors*(len(w.now.running())-1) {
 			return nil
 		}
 	}

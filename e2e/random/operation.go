@@ -24,7 +24,9 @@ type operation struct {
 }
 
 // operations are all rows.
-func operations() []operation { return slices.Concat(verbs(), servers(), faults()) }
+func operations() []operation {
+	return slices.Concat(verbs(), servers(), temporaryOperations(), faults())
+}
 
 func named(name string) (operation, bool) {
 	all := operations()

@@ -118,7 +118,7 @@ func byToken(by *lab.Node) (string, error) {
 
 // last are the servers that can go on alone: the others are two, so that without them there is no majority.
 func last(s *state) []string {
-	if len(s.are(down)) > 0 || len(s.up()) != 3 {
+	if len(s.are(down)) > 0 || len(s.up()) != 3 || s.helped { // the temporary one may have the longest log
 		return nil
 	}
 	return s.up()

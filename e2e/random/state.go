@@ -19,7 +19,8 @@ const (
 type state struct {
 	servers map[string]standing
 	apps    map[string]app
-	release int // release is the number of the last version that was given out.
+	helped  bool // helped means that the temporary server runs.
+	release int  // release is the number of the last version that was given out.
 }
 
 // app is what an app should be.
@@ -48,7 +49,7 @@ func begin() *state {
 }
 
 func (s *state) clone() *state {
-	return &state{servers: maps.Clone(s.servers), apps: maps.Clone(s.apps), release: s.release}
+	return &state{servers: maps.Clone(s.servers), apps: maps.Clone(s.apps), helped: s.helped, release: s.release}
 }
 
 func (s *state) version() string { return fmt.Sprintf("v%d", s.release) }
@@ -66,6 +67,14 @@ func (s *state) are(want standing) []string {
 }
 
 func (s *state) up() []string { return s.are(up) }
+
+// running are the servers that are up, and the temporary one while it runs.
+func (s *state) running() []string {
+	if s.helped {
+		return append(s.up(), temporary)
+	}
+	return s.up()
+}
 
 // whole reports whether all members run, so that one may be taken away.
 func (s *state) whole() bool { return len(s.are(down)) == 0 && len(s.up()) >= 3 }

@@ -49,7 +49,8 @@ func TestFeaturesTogether(t *testing.T) {
 			random.Check(t, random.Draw(seed, longSequence), *tries)
 		}
 	default:
-		projects := []random.Step{{Do: "deploy-project-broken", On: "shipped", By: "h2"}, {Do: "deploy-project", On: "shipped", By: "h3"}}
+		projects := []random.Step{{Do: "start-temporary", On: "h5", By: "h1"}, {Do: "deploy-project-broken", On: "shipped", By: "h2"},
+			{Do: "deploy-project", On: "shipped", By: "h3"}, {Do: "stop-temporary", On: "h5", By: "h1"}}
 		random.Check(t, append(projects, random.Draw(1, shortSequence)...), 0)
 	}
 }

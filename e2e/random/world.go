@@ -61,16 +61,18 @@ func run(t testing.TB, steps []Step) (taken int, err error) {
 // build prepares the servers and the programs of the apps.
 func build(t testing.TB) *world {
 	t.Helper()
-	w := &world{t: t, lab: lab.New(t, most), dir: t.TempDir(), now: begin(), nodes: make(map[string]*lab.Node)}
+	w := &world{t: t, lab: lab.New(t, most+1), dir: t.TempDir(), now: begin(), nodes: make(map[string]*lab.Node)}
 	w.binary = filepath.Join(w.dir, "meshnode-next")
 	w.programs()
 	w.serveExternal()
 	addrs := make(map[string]string)
-	for i := range most {
+	for i := range most + 1 {
 		h := w.lab.Host(i + 1)
 		w.names = append(w.names, h.Name)
 		w.nodes[h.Name] = w.prepare(h, w.lab.Host(1).IP)
-		addrs[h.Name] = h.IP
+		if h.Name != temporary {
+			addrs[h.Name] = h.IP
+		}
 	}
 	w.clients = startClients(w.lab, addrs, newCard(t, w.dir, "vault.test"))
 	return w
@@ -103,12 +105,12 @@ func (w *world) prepare(h *lab.Host, by string) *lab.Node {
 	if slices.Index(w.names, h.Name)%2 == 1 {
 		zone = "even"
 	}
-	n := h.Prepare("-join", by+":7946", "-zone", zone, "-tag", tag)
-	temporary := filepath.Join(w.dir, "tmp-"+h.Name)
-	if err := os.MkdirAll(temporary, 0o755); err != nil {
+	n := h.Prepare("-join", by+":7946", "-zone", zone, "-tag", tag, fmt.Sprint("-temporary=", h.Name == temporary))
+	files := filepath.Join(w.dir, "tmp-"+h.Name)
+	if err := os.MkdirAll(files, 0o755); err != nil {
 		w.t.Fatal(err)
 	}
-	n.Env = []string{"TMPDIR=" + temporary}
+	n.Env = []string{"TMPDIR=" + files}
 	return n
 }
 

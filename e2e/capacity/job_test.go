@@ -1,0 +1,131 @@
+package capacity
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+	"meshnode/node/api"
+)
+
+// awaitServers waits until the provider has so many machines, and exactly these are the job's members.
+func (p *provider) awaitServers(count int, limit time.Duration) {
+	p.t.Helper()
+	lab.Eventually(p.t, limit, func() error {
+		s, err := p.first.Status()
+		var members []string
+		for _, m := range s.Members {
+			if strings.HasPrefix(m.Node, "scale-") && m.Status == "alive" {
+				members = append(members, m.Node)
+			}
+		}
+		if machines := p.listNames(); err != nil || len(machines) != count || !slices.Equal(machines, members) {
+			return fmt.Errorf("want %d servers: machines %v, members %v; %v; %w", count, machines, members, s.Capacity, err)
+		}
+		return nil
+	})
+}
+
+func TestJobFollowsTheLoad(t *testing.T) {
+	needFullSize(t)
+	// Three times the load is 0.48 cores and the nodes' own share, and a server may use 60 % of 0.4.
+	const cores, rate, needed = 0.4, 16, 2
+	p := newProvider(t, cores, 20*time.Second)
+	p.first.Must("start", "-n", "shop", "-i", "1", "-host", p.first.IP, "-tls", "off", lab.App(t, "slowable.js"))
+	p.deployJob("MAX=6", "CALM=30")
+	startLoad := func(rate int) *lab.Load {
+		return lab.StartLoad(rate, []*http.Client{p.lab.Client(true), p.lab.Client(false)}, []string{p.first.URL(80, "/?compute=9")})
+	}
+	runFor := func(load *lab.Load, requests int) {
+		want := load.Sent() + requests
+		lab.Eventually(t, 3*time.Minute, func() error { return suite.AtLeast(load.Sent(), want) })
+		s, _ := p.first.Status()
+		t.Log(s.Capacity)
+	}
+	usual := startLoad(rate)
+	if runFor(usual, 60*rate); len(p.listCreations()) > 0 {
+		t.Fatal("a server was created for the usual load")
+	}
+	tripled, rush := time.Now(), startLoad(2*rate)
+	runFor(rush, 150*2*rate)
+	created := p.listCreations()
+	if len(created) < needed || len(created) > needed+1 {
+		t.Fatalf("%d servers were created, want %d", len(created), needed)
+	}
+	t.Logf("%d servers were created, the first %s after the load had tripled", len(created), created[0].Sub(tripled).Round(time.Second))
+	suite.CheckTime(t, "the first server is created", created[0].Sub(tripled), 40*time.Second)
+
+	calm := startLoad(rate / 2)
+	_, failedUsual, _ := usual.Stop()
+	_, failedRush, _ := rush.Stop()
+	t.Logf("%d requests failed while servers were missing", len(failedUsual)+len(failedRush))
+	p.awaitServers(0, 3*time.Minute)
+	runFor(calm, 5*rate)
+	sent, failed, _ := calm.Stop()
+	if t.Logf("%d of %d requests failed on the way down", len(failed), sent); len(failed) > 0 || len(p.listCreations()) > len(created) {
+		t.Errorf("failed: %v; created in all: %d", failed, len(p.listCreations()))
+	}
+}
+
+func (p *provider) killJob() {
+	if pid, err := strconv.Atoi(strings.TrimSpace(p.first.Run("pid", "scale").Out)); err == nil && pid > 0 {
+		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+	}
+}
+
+// The job is killed once at each moment of the provider's calls, in the middle of a drain, and while a server boots that will never
+// join. Another temporary server is not its own.
+func TestKilledJobLeavesNoOrphan(t *testing.T) {
+	for _, moments := range [][]string{{"before create", "before remove"}, {"after create", "after remove"}, {"drain"}} {
+		t.Run(moments[0], func(t *testing.T) {
+			lab.Beside(t)
+			p := newProvider(t, 0, time.Second)
+			p.lab.AddHost().Start("-node", "spot-1", "-join", p.first.IP, "-temporary")
+			var kills sync.Map
+			deployed := make(chan struct{}) // a kill before that would fail the deploy
+			p.at = func(moment string) {
+				select {
+				case <-deployed:
+				case <-t.Context().Done():
+				}
+				if !slices.Contains(moments, moment) {
+					return
+				}
+				if _, done := kills.LoadOrStore(moment, true); !done {
+					p.killJob()
+				}
+			}
+			if moments[0] == "after create" {
+				p.duds = 1
+			}
+			p.first.Must("start", "-n", "slow", "-i", "1", "-kill-timeout", "3s", "sh", "--", "-c", "trap '' INT TERM; sleep 1000")
+			p.deployJob("MIN=1", "MAX=2", "CALM=1", "BOOT=8")
+			close(deployed)
+			p.awaitServers(1, 90*time.Second)
+			p.first.Must("change", "scale", "-env", "MIN=0", "-settle", "0")
+			if moments[0] == "drain" {
+				awaitStatus(t, p.first, time.Minute, func(s api.Status) bool {
+					return slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool { return m.Drained })
+				})
+				p.at("drain")
+			}
+			p.awaitServers(0, 90*time.Second)
+			for _, moment := range moments {
+				if _, done := kills.Load(moment); !done {
+					t.Errorf("the job was not killed %s", moment)
+				}
+			}
+			awaitStatus(t, p.first, 10*time.Second, func(s api.Status) bool {
+				return slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool { return m.Node == "spot-1" && m.Status == "alive" && !m.Drained })
+			})
+		})
+	}
+}

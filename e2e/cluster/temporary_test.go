@@ -1,0 +1,246 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
+	"meshnode/node/api"
+)
+
+// startTemporary starts temporary servers on all hosts from the second to the last.
+func startTemporary(l *lab.Lab, last int) (nodes []*lab.Node) {
+	for i := 2; i <= last; i++ {
+		nodes = append(nodes, l.Host(i).Start("-join", l.Host(1).IP, "-temporary"))
+	}
+	return nodes
+}
+
+func awaitStatus(t *testing.T, n *lab.Node, limit time.Duration, check func(api.Status) error) time.Duration {
+	t.Helper()
+	return lab.Eventually(t, limit, func() error {
+		s, err := n.Status()
+		if err != nil {
+			return err
+		}
+		return check(s)
+	})
+}
+
+func pidOf(t *testing.T, n *lab.Node, app string) string {
+	t.Helper()
+	return n.Must("pid", app).Out
+}
+
+func TestTemporaryServersGoAtOnce(t *testing.T) {
+	if !suite.Full() {
+		lab.Beside(t)
+	}
+	lab.NeedNode(t)
+	l := lab.New(t, 5)
+	first := l.Host(1).Start()
+	others := startTemporary(l, 5)
+	first.Voters(30*time.Second, 5, 1)
+	first.Must("start", "-n", "web", "-i", "1", "-host", "shop.test", "-host", first.IP, "-tls", "off", "-policy", "round_robin", lab.App(t, "plain.js"))
+	first.Must("start", "-n", "bot", "-total", "1", lab.App(t, "release.js"), "--", "3200")
+	const all = "bot@h1 web@h1 web@h2 web@h3 web@h4 web@h5"
+	awaitWorkers(t, first, all)
+	bot := pidOf(t, first, "bot")
+	if r := first.Run("start", "-n", "db", "-total", "1", "-on-node", "h2", lab.App(t, "release.js")); !strings.Contains(r.Err, "h2 is temporary") {
+		t.Errorf("a single worker for a temporary server: exit %d, %s", r.Code, r.Err)
+	}
+
+	load := lab.StartLoad(50, []*http.Client{l.Client(true), l.Client(false)}, []string{first.URL(80, "/?ms=50"), first.URL(3000, "/?ms=50")})
+	lab.Eventually(t, time.Minute, func() error { return suite.AtLeast(load.Sent(), 100) })
+	for _, n := range others {
+		n.Signal(syscall.SIGTERM)
+	}
+	for _, n := range others {
+		if code, out, err := n.Exited(time.Minute); code != 0 || err != nil {
+			t.Fatalf("%s: exit %d, %v\n%s", n.Name, code, err, out)
+		}
+	}
+	begun := time.Now()
+	first.Must("set", "idle_timeout=1h")
+	t.Logf("a change took %s", time.Since(begun))
+	suite.CheckTime(t, "a change", time.Since(begun), 2*time.Second)
+	for _, n := range others {
+		suite.MemberStatus(t, first, n.Name, "left", 10*time.Second)
+	}
+	sent, failed, served := load.Stop()
+	if t.Logf("%d requests, %d failed, served by %v", sent, len(failed), served); len(failed) > 0 || len(served) < 5 {
+		t.Errorf("want five workers and no failure: %v", failed)
+	}
+
+	for _, n := range others { // a reboot
+		n.Restart()
+	}
+	awaitWorkers(t, first, all)
+	first.Must("drain", "h2")
+	for _, n := range others {
+		n.Kill()
+	}
+	took := awaitStatus(t, first, 70*time.Second, func(s api.Status) error {
+		stays := func(m api.MemberStatus) bool { return m.Temporary && (suite.Full() || m.Role != "" || m.Drained) } // gossip takes a minute
+		if len(s.Warnings) > 0 || slices.ContainsFunc(s.Members, stays) {
+			return fmt.Errorf("warnings %+v, members %+v", s.Warnings, s.Members)
+		}
+		return nil
+	})
+	t.Logf("no trace of the killed servers after %s", took)
+	if now := pidOf(t, first, "bot"); now != bot {
+		t.Errorf("the single worker was %s, and is %s", bot, now)
+	}
+}
+
+func TestTemporaryIsFixedUntilLeave(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 2)
+	refused := func(n *lab.Node, words string) {
+		t.Helper()
+		code, out, err := n.Exited(20 * time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		suite.OneLine(t, code, out, words)
+	}
+	refused(l.Host(1).Start("-temporary", "-join", l.Host(1).IP), "cannot found a cluster")
+	first := l.Host(1).Start()
+	second := startTemporary(l, 2)[0]
+	second.Voters(20*time.Second, 2, 1)
+	if r := first.Run("leave"); r.Code == 0 || !strings.Contains(r.Err, "h1 has the only vote") {
+		t.Errorf("the last permanent server leaves: exit %d, %s", r.Code, r.Err)
+	}
+	second.Kill()
+	refused(l.Host(2).Start("-join", first.IP), "has joined as a temporary one")
+	second.Restart()
+	second.Voters(20*time.Second, 2, 1)
+	project.ExpectText(t, first.Must("leave", "h2"), "h2 has left the cluster")
+	if code, out, err := second.Exited(20 * time.Second); code != 0 || err != nil {
+		t.Fatalf("exit %d, %v\n%s", code, err, out)
+	}
+	second = l.Host(2).Start("-join", first.IP)
+	warns(t, first, "if h1 is lost, ", "add a third server", 20*time.Second)
+	second.Voters(20*time.Second, 2, 1)
+	second.Kill()
+	refused(l.Host(2).Start("-join", first.IP, "-temporary"), "has joined as a permanent one")
+}
+
+func TestTemporaryServerWaitsForAnUpgrade(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 4)
+	first := l.Host(1).Start()
+	old := l.Host(2).Prepare("-join", first.IP)
+	old.Program = lab.Release(t, fixture.Releases()[2])
+	old.Restart()
+	first.Voters(30*time.Second, 2, 1)
+	for _, n := range []*lab.Node{l.Host(3).Start("-join", first.IP, "-temporary"), l.Host(4).Start("-join", old.IP, "-temporary")} {
+		lab.Eventually(t, 20*time.Second, func() error {
+			if !strings.Contains(n.Output(), "h2 runs an older version") {
+				return errors.New(n.Output())
+			}
+			return nil
+		})
+	}
+	first.Voters(0, 2, 1)
+	old.Must("upgrade", lab.Binary(t))
+	first.Voters(30*time.Second, 4, 1)
+}
+
+// Only temporary servers run the app, and the deploy goes through one of them.
+func TestReleaseOutlivesTheTemporaryServers(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 3)
+	first := l.Host(1).Start("-no-workers")
+	second := startTemporary(l, 2)[0]
+	first.Voters(20*time.Second, 2, 1)
+	second.Voters(20*time.Second, 2, 1)
+	first.Must("set", "deploy_rate=1")
+	p := project.New(t, l, second, "name: shop, script: release.js, args: '3000'")
+	p.Write("release.js", fmt.Sprintf("require(%q)", lab.App(t, "release.js")))
+	noise := make([]byte, 4<<20)
+	_, _ = rand.Read(noise)
+	p.Write("noise.bin", string(noise))
+	p.Deploy(0, "-settle", "0")
+	second.Kill()
+	l.Host(3).Start("-join", first.IP, "-temporary")
+	awaitWorkers(t, first, "shop@h3")
+}
+
+func TestTemporaryServerRecoversAndHandsOver(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 3)
+	first := l.Host(1).Start()
+	second := startTemporary(l, 2)[0]
+	second.Voters(20*time.Second, 2, 1)
+	second.Must("set", "idle_timeout=1h")
+	first.Kill()
+	lab.Eventually(t, time.Minute, func() error {
+		if r := second.Run("recover", "-lost", "h1", "-yes"); r.Code != 0 {
+			return errors.New(r.Err)
+		}
+		return nil
+	})
+	third := l.Host(3).Start("-join", second.IP)
+	awaitStatus(t, third, 30*time.Second, func(s api.Status) error {
+		if s.Leader != "h3" || s.Settings["idle_timeout"] != "1h0m0s" {
+			return fmt.Errorf("leader %q, settings %v", s.Leader, s.Settings)
+		}
+		return nil
+	})
+	third.Voters(20*time.Second, 2, 1)
+}
+
+func TestVoterSaysThatItsStopCostsTheMajority(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 3)
+	nodes := l.Cluster()
+	if err := nodes[2].Stop(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	warns(t, nodes[1], "if one more of h1, h2 is lost, ", "start h3 again", 20*time.Second)
+	nodes[1].Must("set", "idle_timeout=1h")
+	if r := nodes[0].Run("leave", "h2"); r.Code != 2 || !strings.Contains(r.Err, "without h2 too few voters are up (down: h3)") {
+		t.Errorf("leave: exit %d, %s", r.Code, r.Err)
+	}
+	if err := nodes[1].Stop(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"loses its majority if this server stops", "loses its majority with this stop"} {
+		if !strings.Contains(nodes[1].Output(), text) || strings.Contains(nodes[2].Output(), text) {
+			t.Errorf("only h2 is to log %q:\n%s\n%s", text, nodes[1].Output(), nodes[2].Output())
+		}
+	}
+}
+
+// The leader goes first, and in the end the only voter.
+func TestServersLeaveByName(t *testing.T) {
+	lab.Beside(t)
+	nodes := lab.New(t, 3).Cluster()
+	for len(nodes) > 1 {
+		leader, rest := suite.LeaderOf(t, nodes)
+		rest[0].Must("leave", leader.Name)
+		if code, out, err := leader.Exited(30 * time.Second); code != 0 || err != nil {
+			t.Fatalf("exit %d, %v\n%s", code, err, out)
+		}
+		if _, err := os.Stat(filepath.Join(leader.Dir, "raft", "raft.db")); err == nil {
+			t.Errorf("%s has kept the configuration", leader.Name)
+		}
+		nodes = rest
+		nodes[0].Voters(30*time.Second, len(nodes), 1)
+	}
+	nodes[0].Must("set", "idle_timeout=1h")
+}
