@@ -15,7 +15,7 @@ const reachEvery = 250 * time.Millisecond
 
 func newAddresses(n *Node) *address.Manager {
 	return address.New(address.Options{AppBind: n.s.AppBind, Privileged: privilege.CheckNetwork,
-		Alone: func() bool { return n.cluster.Alive() <= 1 }, Logger: n.log,
+		Alone: func() bool { return len(n.cluster.PermanentOthers()) == 0 }, Logger: n.log,
 		Taken: func(ip string) {
 			n.insights.Events.Record(api.Event{Kind: "address", Text: "the address " + ip + " has moved to " + n.s.Node})
 		}})

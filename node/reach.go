@@ -30,7 +30,7 @@ func measureReach(n *Node) address.Reach {
 	// Raft also remembers the servers that gossip has not met since this process started.
 	servers := len(n.cluster.PermanentServers())
 	if len(n.cluster.Store.Servers()) > maxLinkedServers {
-		if reached = 1 + len(slices.DeleteFunc(n.cluster.Others(), mesh.Member.IsTemporary)); 2*reached > servers {
+		if reached = 1 + len(n.cluster.PermanentOthers()); 2*reached > servers {
 			return address.Reach{}
 		}
 	}

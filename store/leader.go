@@ -103,6 +103,7 @@ func (l *leadership) turn(ctx context.Context, previous <-chan struct{}, ended c
 	s.catchUp.lead()
 	s.logger.Info("leading the cluster")
 	defer s.logger.Info("not leading any more")
+	defer s.stream.closePooled()
 	l.found(ctx)
 	var wg sync.WaitGroup
 	for _, task := range l.tasks {

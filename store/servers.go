@@ -57,6 +57,7 @@ func (s *Store) RemoveServer(ctx context.Context, id string) error {
 	if id == s.id {
 		return errors.New("remove server: a leader cannot remove itself: transfer the leadership first")
 	}
+	defer s.stream.closePooled()
 	return s.change(ctx, "remove server", func() raft.IndexFuture {
 		return s.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout)
 	})

@@ -164,6 +164,7 @@ func (s *Store) start(o Options) error {
 		return err
 	}
 	transport := newTransport(o, s.stream, logger, s.catchUp)
+	s.stream.closePooled = transport.CloseStreams
 	config := s.raftConfig(logger)
 	if err := s.bootstrap(o, config, snapshots, transport); err != nil {
 		return errors.Join(err, transport.Close())

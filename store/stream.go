@@ -16,6 +16,9 @@ const maxStreams = 1024
 // stream is the streams of raft's transport, over a listener and a dial function. It remembers every connection, because raft's
 // transport leaves accepted ones open when it ends.
 type stream struct {
+	// closePooled closes the idle streams that Raft keeps to other servers. Raft itself keeps those to a removed one for ever.
+	closePooled func()
+
 	pipelines *pipelines
 
 	listener net.Listener

@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"context"
+	"flag"
 	"io"
 	"math"
 	"math/rand/v2"
@@ -16,6 +17,8 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 )
+
+var serverCores = flag.Float64("cores", 0.5, "the CPU quota of the server whose figure is compared with its load")
 
 func fetchPage(client *http.Client, url string) bool {
 	response, err := client.Get(url)
@@ -95,7 +98,7 @@ func TestFigureFollowsTheLoad(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			args := program(t)
 			l := lab.New(t, 1)
-			fixture.LimitCPU(t, l.Host(1), 1)
+			fixture.LimitCPU(t, l.Host(1), *serverCores)
 			n, client := l.Cluster()[0], l.Client(false)
 			n.Must("start", append([]string{"-n", "shop"}, args...)...)
 			url := n.URL(3000, "/")

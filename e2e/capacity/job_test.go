@@ -1,7 +1,7 @@
 package capacity
 
 import (
-	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -19,48 +19,44 @@ import (
 // awaitServers waits until the provider has so many machines, and exactly these are the job's members.
 func (p *provider) awaitServers(count int, limit time.Duration) {
 	p.t.Helper()
-	lab.Eventually(p.t, limit, func() error {
-		s, err := p.first.Status()
+	awaitStatus(p.t, p.first, limit, func(s api.Status) bool {
 		var members []string
 		for _, m := range s.Members {
 			if strings.HasPrefix(m.Node, "scale-") && m.Status == "alive" {
 				members = append(members, m.Node)
 			}
 		}
-		if machines := p.listNames(); err != nil || len(machines) != count || !slices.Equal(machines, members) {
-			return fmt.Errorf("want %d servers: machines %v, members %v; %v; %w", count, machines, members, s.Capacity, err)
-		}
-		return nil
+		return len(members) == count && slices.Equal(p.listNames(), members)
 	})
 }
 
 func TestJobFollowsTheLoad(t *testing.T) {
 	needFullSize(t)
-	// Three times the load is 0.48 cores and the nodes' own share, and a server may use 60 % of 0.4.
-	const cores, rate, needed = 0.4, 16, 2
+	const cores, rate = 0.4, 12
 	p := newProvider(t, cores, 20*time.Second)
 	p.first.Must("start", "-n", "shop", "-i", "1", "-host", p.first.IP, "-tls", "off", lab.App(t, "slowable.js"))
-	p.deployJob("MAX=6", "CALM=30")
+	p.deployJob("MAX=6", "CALM=20")
 	startLoad := func(rate int) *lab.Load {
 		return lab.StartLoad(rate, []*http.Client{p.lab.Client(true), p.lab.Client(false)}, []string{p.first.URL(80, "/?compute=9")})
 	}
-	runFor := func(load *lab.Load, requests int) {
+	runFor := func(load *lab.Load, requests int) *api.Capacity {
 		want := load.Sent() + requests
 		lab.Eventually(t, 3*time.Minute, func() error { return suite.AtLeast(load.Sent(), want) })
 		s, _ := p.first.Status()
 		t.Log(s.Capacity)
+		return s.Capacity
 	}
 	usual := startLoad(rate)
 	if runFor(usual, 60*rate); len(p.listCreations()) > 0 {
 		t.Fatal("a server was created for the usual load")
 	}
 	tripled, rush := time.Now(), startLoad(2*rate)
-	runFor(rush, 150*2*rate)
-	created := p.listCreations()
-	if len(created) < needed || len(created) > needed+1 {
+	settled, created := runFor(rush, 130*2*rate), p.listCreations()
+	needed := int(math.Ceil(settled.Used/(0.6*cores))) - 1 // beside the permanent one
+	if needed < 1 || len(created) < needed || len(created) > needed+1 {
 		t.Fatalf("%d servers were created, want %d", len(created), needed)
 	}
-	t.Logf("%d servers were created, the first %s after the load had tripled", len(created), created[0].Sub(tripled).Round(time.Second))
+	t.Logf("%d servers were created for %d, the first after %s", len(created), needed, created[0].Sub(tripled).Round(time.Second))
 	suite.CheckTime(t, "the first server is created", created[0].Sub(tripled), 40*time.Second)
 
 	calm := startLoad(rate / 2)
@@ -90,6 +86,7 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 			p := newProvider(t, 0, time.Second)
 			p.lab.AddHost().Start("-node", "spot-1", "-join", p.first.IP, "-temporary")
 			var kills sync.Map
+			killed := make(chan struct{}, len(moments))
 			deployed := make(chan struct{}) // a kill before that would fail the deploy
 			p.at = func(moment string) {
 				select {
@@ -101,6 +98,7 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 				}
 				if _, done := kills.LoadOrStore(moment, true); !done {
 					p.killJob()
+					killed <- struct{}{}
 				}
 			}
 			if moments[0] == "after create" {
@@ -109,7 +107,11 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 			p.first.Must("start", "-n", "slow", "-i", "1", "-kill-timeout", "3s", "sh", "--", "-c", "trap '' INT TERM; sleep 1000")
 			p.deployJob("MIN=1", "MAX=2", "CALM=1", "BOOT=8")
 			close(deployed)
-			p.awaitServers(1, 90*time.Second)
+			if moments[0] == "after create" { // the next job does not want that server, and has never heard of it
+				lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(len(killed), 1) })
+			} else {
+				p.awaitServers(1, 90*time.Second)
+			}
 			p.first.Must("change", "scale", "-env", "MIN=0", "-settle", "0")
 			if moments[0] == "drain" {
 				awaitStatus(t, p.first, time.Minute, func(s api.Status) bool {

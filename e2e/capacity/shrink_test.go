@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
 	"meshnode/e2e/suite"
 	"meshnode/node/api"
 )
@@ -52,12 +53,13 @@ func measureFootprint(t *testing.T, n *lab.Node) footprint {
 func awaitStatus(t *testing.T, n *lab.Node, limit time.Duration, holds func(api.Status) bool) api.Status {
 	t.Helper()
 	var s api.Status
-	lab.Eventually(t, limit, func() (err error) {
-		if s, err = n.Status(); err == nil && !holds(s) {
-			err = fmt.Errorf("capacity %v, members %+v, warnings %+v", s.Capacity, s.Members, s.Warnings)
+	var err error
+	for end := time.Now().Add(limit); time.Now().Before(end); <-time.After(500 * time.Millisecond) { // each question costs the servers CPU
+		if s, err = n.Status(); err == nil && holds(s) {
+			return s
 		}
-		return err
-	})
+	}
+	t.Fatalf("not within %s: %v; capacity %v, members %+v, warnings %+v", limit, err, s.Capacity, s.Members, s.Warnings)
 	return s
 }
 
@@ -110,6 +112,24 @@ func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 	}
 	if now, _ := suite.LeaderOf(t, nodes); readMetrics(t, now)["meshnode_raft_peers"] != 3 {
 		t.Errorf("the Raft configuration of %s has not three servers; before, %s led", now.Name, leader.Name)
+	}
+}
+
+// The permanent server must find the one temporary server that has the files.
+func TestSingleWorkerIsDeployedAmongManyTemporaryServers(t *testing.T) {
+	needFullSize(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 20)
+	first := l.Host(1).Start()
+	var last *lab.Node
+	for i := 2; i <= 20; i++ {
+		last = l.Host(i).Start("-join", first.IP, "-temporary")
+	}
+	last.Voters(time.Minute, 20, 1)
+	p := project.New(t, l, last, "name: bot, total: 1, script: release.js, args: '3000'")
+	for i := range 3 {
+		p.Write("release.js", fmt.Sprintf("require(%q) // %d", lab.App(t, "release.js"), i))
+		p.Deploy(0, "-settle", "0")
 	}
 }
 

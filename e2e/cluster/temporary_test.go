@@ -88,12 +88,11 @@ func TestTemporaryServersGoAtOnce(t *testing.T) {
 		n.Restart()
 	}
 	awaitWorkers(t, first, all)
-	first.Must("drain", "h2")
 	for _, n := range others {
 		n.Kill()
 	}
 	took := awaitStatus(t, first, 70*time.Second, func(s api.Status) error {
-		stays := func(m api.MemberStatus) bool { return m.Temporary && (suite.Full() || m.Role != "" || m.Drained) } // gossip takes a minute
+		stays := func(m api.MemberStatus) bool { return m.Temporary && (suite.Full() || m.Role != "") } // gossip takes a minute
 		if len(s.Warnings) > 0 || slices.ContainsFunc(s.Members, stays) {
 			return fmt.Errorf("warnings %+v, members %+v", s.Warnings, s.Members)
 		}
@@ -216,8 +215,14 @@ func TestVoterSaysThatItsStopCostsTheMajority(t *testing.T) {
 	if r := nodes[0].Run("leave", "h2"); r.Code != 2 || !strings.Contains(r.Err, "without h2 too few voters are up (down: h3)") {
 		t.Errorf("leave: exit %d, %s", r.Code, r.Err)
 	}
+	l.AddHost().Start("-join", nodes[0].IP, "-temporary")
+	suite.MemberStatus(t, nodes[0], "h4", "alive", 20*time.Second)
 	if err := nodes[1].Stop(time.Minute); err != nil {
 		t.Fatal(err)
+	}
+	suite.MemberStatus(t, nodes[0], "h2", "failed", 30*time.Second)
+	if r := nodes[0].Run("leave"); r.Code != 2 || !strings.Contains(r.Err, "no majority to take it") {
+		t.Errorf("leave without a majority: exit %d, %s", r.Code, r.Err)
 	}
 	for _, text := range []string{"loses its majority if this server stops", "loses its majority with this stop"} {
 		if !strings.Contains(nodes[1].Output(), text) || strings.Contains(nodes[2].Output(), text) {
@@ -243,4 +248,36 @@ func TestServersLeaveByName(t *testing.T) {
 		nodes[0].Voters(30*time.Second, len(nodes), 1)
 	}
 	nodes[0].Must("set", "idle_timeout=1h")
+}
+
+func TestDrainLastsForOneTemporaryServer(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 2)
+	first := l.Host(1).Start()
+	second := startTemporary(l, 2)[0]
+	first.Voters(20*time.Second, 2, 1)
+	first.Must("drain", "h2")
+	for _, drained := range []bool{true, false} {
+		if err := second.Stop(time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		awaitStatus(t, first, 20*time.Second, func(s api.Status) error {
+			if s.Members[1].Role != "" {
+				return errors.New("h2 is not removed")
+			}
+			return nil
+		})
+		if !drained { // another machine with its name
+			if err := os.RemoveAll(second.Dir); err != nil {
+				t.Fatal(err)
+			}
+		}
+		second.Restart()
+		awaitStatus(t, first, 20*time.Second, func(s api.Status) error {
+			if m := s.Members[1]; m.Role == "" || m.AppliedIndex != s.Index || m.Drained != drained {
+				return fmt.Errorf("want drained %v: %+v", drained, m)
+			}
+			return nil
+		})
+	}
 }

@@ -77,4 +77,13 @@ type UsageStep struct {
 	Others     float64 `json:"others,omitempty"`
 	BusyApp    string  `json:"busy_app,omitempty"`    // an app whose workers are all occupied
 	WaitingApp string  `json:"waiting_app,omitempty"` // an app that is slow because another service is
+	// Restricted are the parts of Spread and Doubtful that only servers with a zone or tags may take, by that rule. A server has the
+	// rules that it fits.
+	Restricted map[string]Demand `json:"restricted,omitempty"`
+}
+
+// Demand is work that other servers could take, in cores.
+type Demand struct {
+	Spread   float64 `json:"spread,omitempty"`
+	Doubtful float64 `json:"doubtful,omitempty"`
 }

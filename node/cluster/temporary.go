@@ -27,6 +27,11 @@ func (v *View) PermanentServers() []store.Server {
 	return slices.DeleteFunc(slices.Clone(v.Store.Servers()), func(s store.Server) bool { return mesh.IsTemporary(s.ID) && !s.Voter })
 }
 
+// PermanentOthers are the other permanent members that are up.
+func (v *View) PermanentOthers() []mesh.Member {
+	return slices.DeleteFunc(v.Others(), mesh.Member.IsTemporary)
+}
+
 // IsVoter reports whether this server has a vote.
 func (v *View) IsVoter() bool {
 	return slices.ContainsFunc(v.Store.Servers(), func(s store.Server) bool { return s.ID == v.ID && s.Voter })

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -80,6 +81,7 @@ func (c *records) keepCopies(ctx context.Context) {
 			clear(fetched)
 			continue
 		}
+		maps.DeleteFunc(fetched, func(name string, _ time.Time) bool { return !c.cluster.Members()[name].Status.Up() })
 		for _, m := range c.cluster.Others() {
 			if since, done := fetched[m.Name]; done && since.Equal(m.Since) {
 				continue

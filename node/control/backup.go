@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
 	"meshnode/store/fsm"
@@ -49,9 +50,10 @@ func (c *rescue) addAllShared(ctx context.Context, w *backup.Writer) error {
 		var err error
 		begun := false
 		switch m := members[name]; {
+		case m.IsTemporary(): // a restore would give its files to another server, in place of that one's own
 		case name == c.cluster.Node:
 			begun, err = true, c.o.Workers.Files.AddShared(w)
-		case m.IsGone():
+		case m.Status == mesh.Left:
 		case !m.Status.Up():
 			err = errors.New("it is down")
 		default:

@@ -23,6 +23,8 @@ func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (a
 	} else if older := c.older(ctx, fsm.VersionOfDeployments); len(older) > 0 {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade that server first",
 			"the server %s runs an older version of meshnode, or does not answer; an older one cannot drain a server", older[0])
+	} else if m := c.cluster.Members()[node]; m.IsTemporary() {
+		value = m.ID
 	} else {
 		value = spec.Drained
 	}

@@ -74,7 +74,10 @@ func (c *overview) beginLeave() error {
 		return api.Errorf(api.CodeInvalid, keep, "this is the last server of the cluster, and the configuration would be lost")
 	case voter && t.votes == 1 && len(t.waiting) == 0:
 		return api.Errorf(api.CodeInvalid, keep, "%s has the only vote, and no permanent server is up to take it", node)
-	case voter && t.votes > 1 && c.cluster.Store.Status().Quorum && 2*(len(t.voting)-1) <= t.votes-1:
+	case voter && 2*len(t.voting) <= t.votes:
+		return api.Errorf(api.CodeNoQuorum, "bring them back first, or see: meshnode help recover",
+			"%s has a vote, and there is no majority to take it (down: %s)", node, strings.Join(t.down, ", "))
+	case voter && t.votes > 1 && 2*(len(t.voting)-1) <= t.votes-1:
 		return api.Errorf(api.CodeConflict, "start them again, or remove them first with: meshnode force-leave",
 			"without %s too few voters are up (down: %s)", node, strings.Join(t.down, ", "))
 	}
@@ -84,13 +87,12 @@ func (c *overview) beginLeave() error {
 
 // depart tells the others that this server leaves, and waits until its vote is gone. After an error its data must be kept.
 func (c *overview) depart(ctx context.Context) error {
-	hadQuorum := c.cluster.Store.Status().Quorum
 	telling, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveWait) // after the drain there is no way back
 	defer cancel()
 	if err := c.cluster.Gossip.Leave(telling); err != nil {
 		c.log.Warn("the other servers may not have heard that this one leaves", "err", err)
 	}
-	for deadline := time.Now().Add(voteWait); hadQuorum && c.cluster.IsVoter(); <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(voteWait); c.cluster.IsVoter(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%s has stopped, but keeps its data: the others could not take its vote; start it again, "+
 				"and let one server leave at a time", c.cluster.Node)

@@ -64,7 +64,8 @@ func (m *Marks) resetRequested() {
 // unsure means that the answer can change when the program starts.
 func (b base) heldByProgram(app spec.App, addr string) (held, unsure bool) {
 	s := b.o.Settings
-	if app.Service.Connect == "" || !app.Placement.Allows(b.cluster.Node, s.Zone, s.Tags) {
+	if app.Service.Connect == "" || !app.Placement.Allows(b.cluster.Node, s.Zone, s.Tags) ||
+		b.cluster.IsTemporary() && app.NeedsPermanentServer() {
 		return false, false
 	}
 	own := []string{b.cluster.Node}

@@ -21,18 +21,19 @@ type Rolling struct {
 
 // Peer is one node in the picture.
 type Peer struct {
-	Name     string
-	Down     time.Duration // Down is for how long it has not lived; 0 while it lives.
-	Left     bool          // Left: it said goodbye.
-	Wave     int           // Wave is the most workers that it replaces at a time; 0 if it runs none.
-	Proven   bool          // Proven: a worker of the release that it may run has stayed up.
-	Done     bool          // Done: all its workers are ready, and of the release that it may run.
-	Failed   bool          // Failed: a worker of that release does not run.
-	Why      string        // Why says how it failed, or how far it is.
-	Fetching bool          // Fetching: the files of the release are on their way there.
-	Unfit    string        // Unfit is why they do not arrive, or would not run there.
-	Working  time.Duration // Working is for how long it has been seen to be neither.
-	Limit    time.Duration // Limit is how long it may take.
+	Name      string
+	Down      time.Duration // Down is for how long it has not lived; 0 while it lives.
+	Left      bool          // Left: it said goodbye.
+	Temporary bool          // Temporary: it may vanish, and a canary with it.
+	Wave      int           // Wave is the most workers that it replaces at a time; 0 if it runs none.
+	Proven    bool          // Proven: a worker of the release that it may run has stayed up.
+	Done      bool          // Done: all its workers are ready, and of the release that it may run.
+	Failed    bool          // Failed: a worker of that release does not run.
+	Why       string        // Why says how it failed, or how far it is.
+	Fetching  bool          // Fetching: the files of the release are on their way there.
+	Unfit     string        // Unfit is why they do not arrive, or would not run there.
+	Working   time.Duration // Working is for how long it has been seen to be neither.
+	Limit     time.Duration // Limit is how long it may take.
 }
 
 // Move is what is to be done for a rollout now.
@@ -81,7 +82,8 @@ func Next(r Rolling) (move Move, nodes []string, why string) {
 // release should not take down the server that watches the rollout. Nodes without workers prove nothing, and come after it.
 func nextWave(r Rolling, turned, rest []Peer) (nodes []string) {
 	slices.SortFunc(rest, func(a, b Peer) int {
-		return cmp.Or(later(a.Wave == 0, b.Wave == 0), later(a.Name == r.Leader, b.Name == r.Leader), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(later(a.Wave == 0, b.Wave == 0), later(a.Name == r.Leader, b.Name == r.Leader), later(a.Temporary, b.Temporary),
+			cmp.Compare(a.Name, b.Name))
 	})
 	var busyNodes, busyWorkers, proven, unproven int
 	count := func(p Peer) {

@@ -3,6 +3,9 @@ package workers
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -28,12 +31,17 @@ type stepRunner struct {
 	token   string // identifies this process
 	claims  chan fsm.Claim
 	started map[slotID]stepID // the last step that each slot has started
+	// folder is where a temporary server notes its runs; empty on other servers. The configuration goes by names, which such servers
+	// reuse, and would grow with each of them.
+	folder string
+	noted  map[string]stepID // by app: what this process has noted there
 }
 
 type stepID struct{ created, release uint64 }
 
 func newStepRunner() *stepRunner {
-	return &stepRunner{token: rand.Text()[:12], claims: make(chan fsm.Claim, spec.MaxOpenDeployments), started: make(map[slotID]stepID)}
+	return &stepRunner{token: rand.Text()[:12], claims: make(chan fsm.Claim, spec.MaxOpenDeployments), started: make(map[slotID]stepID),
+		noted: make(map[string]stepID)}
 }
 
 // turnOf decides about a slot that is to get the release of a step, and asks for a claim where one is needed.
@@ -49,6 +57,15 @@ func (r *stepRunner) turnOf(app spec.App, node string, slot int, slots []supervi
 	case last.created == app.Created && last.release >= app.Release:
 		return stepSleeps
 	case claimed && run.Token == r.token && !run.Ended && app.Step.State != spec.Failed:
+		r.noteRun(app)
+		r.started[id] = stepID{app.Created, app.Release}
+		return stepStarts
+	case r.folder != "" && app.Step.State == spec.Done && app.Placement.Total == 0:
+		if r.noted[app.Name] != (stepID{app.Created, app.Release}) && slices.ContainsFunc(slots, supervisor.Status.Runs) {
+			return stepWaits
+		} else if !r.noteRun(app) {
+			return stepSleeps
+		}
 		r.started[id] = stepID{app.Created, app.Release}
 		return stepStarts
 	case !spec.StepIsDue(app, node):
@@ -60,6 +77,16 @@ func (r *stepRunner) turnOf(app spec.App, node string, slot int, slots []supervi
 		}
 	}
 	return stepWaits
+}
+
+// noteRun reports whether this process is the first of a temporary server to begin a step.
+func (r *stepRunner) noteRun(app spec.App) bool {
+	step := stepID{app.Created, app.Release}
+	if r.folder != "" && r.noted[app.Name] != step && os.MkdirAll(r.folder, 0o700) == nil &&
+		os.Mkdir(filepath.Join(r.folder, fmt.Sprint(app.Created, "-", app.Release)), 0o700) == nil {
+		r.noted[app.Name] = step
+	}
+	return r.noted[app.Name] == step
 }
 
 // keepClaims proposes the claims of this server.

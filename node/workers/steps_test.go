@@ -29,3 +29,17 @@ func TestStepStartsOnceAndOnlyForTheProcessThatClaimedIt(t *testing.T) {
 		t.Errorf("after its start: turn %d, want no second start", turn)
 	}
 }
+
+func TestTemporaryServerRunsAStepOnceWhateverItsNameHasRun(t *testing.T) {
+	app := spec.App{Name: "prepare"}
+	app.Created, app.Release = 5, 2
+	app.Step = spec.Step{State: spec.Done, Runs: []spec.StepRun{{Node: "scale-1", Token: "of a former server", Ended: true}}}
+	folder := t.TempDir()
+	for process, want := range []stepTurn{stepStarts, stepSleeps} {
+		r := newStepRunner()
+		r.folder = folder
+		if turn := r.turnOf(app, "scale-1", 0, nil); turn != want || len(r.claims) > 0 {
+			t.Errorf("process %d: turn %d and %d claims, want turn %d and none", process, turn, len(r.claims), want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"path/filepath"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -47,8 +48,12 @@ type Workers struct {
 
 // New returns the workers of this server, of which none is started yet.
 func New(o Options) *Workers {
+	steps := newStepRunner()
+	if o.Cluster.IsTemporary() {
+		steps.folder = filepath.Join(o.Folder, "steps", o.Cluster.ID)
+	}
 	return &Workers{Files: o.Files, o: o, cluster: o.Cluster, plane: o.Plane, log: o.Logger, ended: make(endedRuns),
-		steps: newStepRunner()}
+		steps: steps}
 }
 
 // Run makes the workers follow the configuration until ctx ends. The lease is kept until leased ends: a stop may take longer than it holds.

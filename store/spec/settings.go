@@ -198,6 +198,7 @@ func (c *Cluster) Setting(key string) string {
 }
 
 // A server that is to run no workers has a setting of DrainPrefix and its name, with the value Drained. set does not show it.
+// A temporary server has its identity as the value, because its name may be reused.
 const (
 	DrainPrefix = "drain/"
 	Drained     = "drained"
@@ -205,7 +206,7 @@ const (
 
 // normalDrain checks a key that is none of SettingKeys.
 func normalDrain(key, value string) (string, error) {
-	if !strings.HasPrefix(key, DrainPrefix) || value != "" && value != Drained {
+	if !strings.HasPrefix(key, DrainPrefix) || len(value) > 256 {
 		return "", fmt.Errorf("there is no setting %q; there are %s", key, strings.Join(append(SettingKeys(), SettingNotify), ", "))
 	}
 	return value, nil

@@ -46,6 +46,9 @@ func (j *Joiner) greeted(ctx context.Context, _ api.Request, from api.Hello) (ap
 			return mine, err
 		}
 	}
+	if !from.KnowsTemporary && from.Cluster == "" && j.Cluster.HasTemporary() {
+		return mine, olderServerError(from.Node)
+	}
 	if yields(mine, from) {
 		j.o.End(&YieldError{Cluster: from.Cluster, Addr: from.Addr})
 		return mine, nil

@@ -276,7 +276,7 @@ type reminder struct {
 }
 
 func (r *reminder) due(key, text string) bool {
-	if r.said == nil {
+	if r.said == nil || len(r.said) >= maxSightings { // temporary servers bring ever new addresses
 		r.said, r.when = make(map[string]string), make(map[string]time.Time)
 	}
 	if r.said[key] == text && time.Since(r.when[key]) < remindTime {

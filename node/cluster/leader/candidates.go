@@ -2,14 +2,11 @@ package leader
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/cluster"
 	"meshnode/store"
-	"meshnode/store/fsm"
 	"meshnode/store/quorum"
 	"meshnode/store/spec"
 )
@@ -35,22 +32,9 @@ func (l *Leader) keepVoters(ctx context.Context, s *store.Store) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { l.eachChange(ctx, wake) })
-	loop := &quorum.Loop{Raft: undrainer{s}, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.candidates(s) },
+	loop := &quorum.Loop{Raft: s, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.candidates(s) },
 		IsTemporary: mesh.IsTemporary, Wake: wake, Logger: l.log.Named("quorum"), Metrics: l.o.Metrics}
 	loop.Run(ctx)
-}
-
-// undrainer ends the drain of a temporary server that is removed. The next server of that name is to get workers.
-type undrainer struct{ *store.Store }
-
-// RemoveServer ends the drain first, so that the next leader finishes what this one has begun.
-func (u undrainer) RemoveServer(ctx context.Context, id string) error {
-	if name := cluster.ServerName(id); mesh.IsTemporary(id) && u.State().IsDrained(name) {
-		if _, err := u.Apply(ctx, fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.DrainPrefix + name: ""}}}); err != nil {
-			return fmt.Errorf("end the drain of %s: %w", name, err)
-		}
-	}
-	return u.Store.RemoveServer(ctx, id)
 }
 
 // eachChange wakes the loop at every change of the members until the context ends.

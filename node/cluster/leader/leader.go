@@ -34,7 +34,7 @@ func New(o Options) *Leader { return &Leader{o: o, cluster: o.Cluster, log: o.Lo
 
 // Tasks run while this server leads.
 func (l *Leader) Tasks() []store.LeaderTask {
-	return []store.LeaderTask{l.keepVoters, l.keepRollouts, l.keepPlaces, l.keepDeployments}
+	return []store.LeaderTask{l.keepVoters, l.keepRollouts, l.keepPlaces, l.keepDeployments, l.keepDrains}
 }
 
 // PeerRoutes are the operations that this package answers for peers.

@@ -133,7 +133,7 @@ func (r roller) peers(app spec.App, all map[string]api.LocalStatus) []reconcile.
 		if !r.store.IsServer(m.ID) {
 			continue
 		}
-		p := reconcile.Peer{Name: name, Left: m.Status == mesh.Left, Why: "it does not answer"}
+		p := reconcile.Peer{Name: name, Left: m.Status == mesh.Left, Temporary: m.IsTemporary(), Why: "it does not answer"}
 		if !m.Status.Up() {
 			p.Down = max(time.Since(m.Since), 1)
 		}

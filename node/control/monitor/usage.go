@@ -2,6 +2,8 @@ package monitor
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -54,21 +56,18 @@ func (u *usageMeter) takeStep(causes map[string]string) {
 		return
 	}
 	inCores := func(d time.Duration) float64 { return max(d, 0).Seconds() / now.Sub(last).Seconds() }
-	step, state := api.UsageStep{Node: inCores(node - lastNode)}, u.o.Cluster.State()
+	step, state := api.UsageStep{Node: inCores(node - lastNode), Restricted: make(map[string]api.Demand)}, u.o.Cluster.State()
 	for _, s := range slots {
 		before, known := lastWorkers[s.PID]
 		if !known && s.StartedAt.Before(last) { // a successor that has just taken its slot
-			continue
+			before = workers[s.PID]
 		}
-		switch used := inCores(workers[s.PID] - before); {
-		case !spreads(state.Apps.Named(s.App)):
-			step.Fixed += used
-		case now.Sub(s.StartedAt) < warmUpTime || causes[s.App] == api.CauseDependency || s.Busy.Ill != "" && !s.Busy.AllFail:
-			step.Doubtful += used
-		default:
-			step.Spread += used
-		}
+		doubtful := now.Sub(s.StartedAt) < warmUpTime || causes[s.App] == api.CauseDependency || s.Busy.Ill != "" && !s.Busy.AllFail
+		addWorker(&step, state.Apps.Named(s.App), inCores(workers[s.PID]-before), doubtful)
 	}
+	// A limit keeps all servers. That of an app which never runs on a new one must not.
+	slots = slices.DeleteFunc(slots, func(s supervisor.Status) bool { return !spreads(state.Apps.Named(s.App)) })
+	maps.DeleteFunc(causes, func(app, _ string) bool { return !spreads(state.Apps.Named(app)) })
 	step.BusyApp, step.WaitingApp = cmp.Or(findBusyApp(slots), firstWith(causes, api.CauseQueue)), firstWith(causes, api.CauseDependency)
 	cores := min(cgroup.ExactCores("/"), float64(u.o.Cores))
 	if machine := float64(u.o.Sampler.Cores()); cores >= machine { // else other programs may use other cores
@@ -78,6 +77,24 @@ func (u *usageMeter) takeStep(causes map[string]string) {
 	defer u.mu.Unlock()
 	earlier := u.usage.Steps[:min(len(u.usage.Steps), capacity.Steps-1)]
 	u.usage = api.LocalUsage{Cores: cores, Steps: append([]api.UsageStep{step}, earlier...)}
+}
+
+func addWorker(step *api.UsageStep, app spec.App, used float64, doubtful bool) {
+	var d api.Demand
+	switch {
+	case !spreads(app):
+		step.Fixed += used
+		return
+	case doubtful:
+		d.Doubtful = used
+	default:
+		d.Spread = used
+	}
+	step.Spread, step.Doubtful = step.Spread+d.Spread, step.Doubtful+d.Doubtful
+	if !app.Placement.IsZero() {
+		rule := fmt.Sprint(app.Placement.Zone, app.Placement.Tags)
+		step.Restricted[rule] = api.Demand{Spread: step.Restricted[rule].Spread + d.Spread, Doubtful: step.Restricted[rule].Doubtful + d.Doubtful}
+	}
 }
 
 // spreads reports whether a new server would take a share of an app's work.

@@ -87,7 +87,9 @@ func (f *tracked) describeStart(cluster string) Change {
 func isInMinority(status api.Status) bool {
 	balance := 0
 	for _, m := range status.Members {
-		balance += map[string]int{"alive": 1, "suspect": 1, "failed": -1}[m.Status]
+		if !m.Temporary {
+			balance += map[string]int{"alive": 1, "suspect": 1, "failed": -1}[m.Status]
+		}
 	}
 	return !status.Quorum && balance < 0
 }

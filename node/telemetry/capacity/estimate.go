@@ -32,7 +32,8 @@ type Server struct {
 type host struct {
 	name        string
 	temporary   bool
-	cores, kept float64 // kept is the use that no other server can take
+	cores, kept float64               // kept is the use that no other server can take
+	rules       map[string]api.Demand // its keys are the rules of restricted apps that it fits
 }
 
 // room is what a host has for apps that spread, if it may use a share of its cores.
@@ -43,7 +44,9 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 	servers = slices.SortedFunc(slices.Values(servers), func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
 	var c api.Capacity
 	var hosts []host
-	var spread, doubtful, largest float64
+	var all api.Demand
+	var largest float64
+	restricted := make(map[string]api.Demand)
 	steps := countSteps(servers)
 	for _, s := range servers {
 		if s.Usage == nil || s.Usage.Cores <= 0 {
@@ -51,12 +54,15 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 			continue
 		}
 		use := meanOf(s.Usage.Steps, steps)
-		spread, doubtful = spread+use.Spread, doubtful+use.Doubtful
+		all = add(all, api.Demand{Spread: use.Spread, Doubtful: use.Doubtful}, 1)
+		for rule, d := range use.Restricted {
+			restricted[rule] = add(restricted[rule], d, 1)
+		}
 		if c.Used += use.Spread + use.Doubtful; s.NoWorkers { // a drained server's last work is about to move
 			continue
 		}
 		c.Used, c.Cores = c.Used+use.Fixed+use.Node, c.Cores+s.Usage.Cores
-		hosts = append(hosts, host{s.Name, s.Temporary, s.Usage.Cores, use.Fixed + use.Node + use.Others})
+		hosts = append(hosts, host{s.Name, s.Temporary, s.Usage.Cores, use.Fixed + use.Node + use.Others, use.Restricted})
 		if s.Usage.Cores > largest {
 			c.Largest, largest = s.Name, s.Usage.Cores
 		}
@@ -68,15 +74,45 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 	if c.Load = round(c.Used / c.Cores); len(hosts) > 1 {
 		c.LoadWithoutLargest = new(round(c.Used / (c.Cores - largest)))
 	}
-	wanted := max(countNeeded(hosts, spread, target), min(countNeeded(hosts, spread+doubtful, target), len(hosts)))
-	c.Used, c.Servers, c.Wanted = round(c.Used), len(hosts)+c.Uncounted, wanted+c.Uncounted
-	if c.Limit = api.LimitCPU; wanted <= len(hosts) {
+	missing, spare := balanceAll(hosts, all, restricted, target)
+	c.Used, c.Cores, c.Servers = round(c.Used), round(c.Cores), len(hosts)+c.Uncounted
+	if c.Wanted, c.Limit = c.Servers+missing, api.LimitCPU; missing <= 0 {
 		c.Limit, c.LimitedBy = findOtherLimit(servers, steps)
 	}
 	if c.Limit == api.LimitNone && c.Uncounted == 0 && steps == Steps {
-		c.Spare = max(0, len(hosts)-countNeeded(hosts, spareMargin*(spread+doubtful), target))
+		c.Spare = spare
 	}
 	return &c
+}
+
+// balanceAll is balance for all apps together, and for each rule among the hosts that fit it. The neediest decides.
+func balanceAll(hosts []host, all api.Demand, restricted map[string]api.Demand, target float64) (missing, spare int) {
+	missing, spare = balance(hosts, all, target)
+	isTemporary := func(h host) bool { return h.temporary }
+	for rule, demand := range restricted {
+		fitting := slices.DeleteFunc(slices.Clone(hosts), func(h host) bool { _, fits := h.rules[rule]; return !fits })
+		if len(fitting) == 0 {
+			continue
+		}
+		lacks, has := balance(fitting, demand, target)
+		switch {
+		case slices.ContainsFunc(fitting, isTemporary), lacks > 0 && !slices.ContainsFunc(hosts, isTemporary):
+			missing, spare = max(missing, lacks), min(spare, has)
+		case lacks > 0: // new servers do not fit. If they went, one would be tried again.
+			spare = 0
+		}
+	}
+	return missing, spare
+}
+
+// balance returns how many hosts are missing for a demand, which is negative if there are too many, and how many are spare.
+func balance(hosts []host, d api.Demand, target float64) (missing, spare int) {
+	wanted := max(countNeeded(hosts, d.Spread, target), min(countNeeded(hosts, d.Spread+d.Doubtful, target), len(hosts)))
+	return wanted - len(hosts), max(0, len(hosts)-countNeeded(hosts, spareMargin*(d.Spread+d.Doubtful), target))
+}
+
+func add(sum, d api.Demand, times float64) api.Demand {
+	return api.Demand{Spread: sum.Spread + d.Spread*times, Doubtful: sum.Doubtful + d.Doubtful*times}
 }
 
 // compareStay puts the hosts first that stay longest. Any temporary one may be the next to go, so the small ones are assumed to stay.
@@ -125,10 +161,13 @@ func countSteps(servers []Server) int {
 }
 
 func meanOf(steps []api.UsageStep, count int) (mean api.UsageStep) {
-	n := float64(count)
+	n, restricted := float64(count), make(map[string]api.Demand)
 	for _, s := range steps[:min(len(steps), count)] {
 		mean = api.UsageStep{Spread: mean.Spread + s.Spread/n, Doubtful: mean.Doubtful + s.Doubtful/n, Fixed: mean.Fixed + s.Fixed/n,
-			Node: mean.Node + s.Node/n, Others: mean.Others + s.Others/n}
+			Node: mean.Node + s.Node/n, Others: mean.Others + s.Others/n, Restricted: restricted}
+		for rule, d := range s.Restricted {
+			restricted[rule] = add(restricted[rule], d, 1/n)
+		}
 	}
 	return mean
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,11 +71,12 @@ func (p *parcel) fetch(ctx context.Context, name bundle.Name) (bundle.Root, erro
 
 // wanted are the chunks that are still to come. Those who ask other servers take of them.
 type wanted struct {
-	mu    sync.Mutex
-	left  []bundle.Name
-	asked int       // asked is how many somebody is being asked for (count).
-	last  time.Time // last is when the last one came.
-	why   error     // why is what a server said that could not give any.
+	mu      sync.Mutex
+	reserve []mesh.Member // reserve are the servers that are not being asked.
+	left    []bundle.Name
+	asked   int       // asked is how many somebody is being asked for (count).
+	last    time.Time // last is when the last one came.
+	why     error     // why is what a server said that could not give any.
 }
 
 // take returns chunks that were not asked for in vain; over is true when none is left at all.
@@ -118,6 +120,15 @@ func (w *wanted) stalled() bool {
 	return time.Since(w.last) > stalled
 }
 
+// swap returns the server to ask in place of one that gave nothing. Temporary servers have only what they run.
+func (w *wanted) swap(m mesh.Member) mesh.Member {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reserve = append(w.reserve, m)
+	m, w.reserve = w.reserve[0], w.reserve[1:]
+	return m
+}
+
 // get brings chunks here, from several servers at once. They are asked for in no order, so that servers that fetch the same have something for each other.
 func (d *Delivery) get(ctx context.Context, names []bundle.Name, got func(bundle.Name)) error {
 	names = append([]bundle.Name(nil), names...)
@@ -125,8 +136,10 @@ func (d *Delivery) get(ctx context.Context, names []bundle.Name, got func(bundle
 	w := &wanted{left: names, last: time.Now()}
 	sources := d.o.Cluster.Others()
 	rand.Shuffle(len(sources), func(i, k int) { sources[i], sources[k] = sources[k], sources[i] })
+	first := min(len(sources), maxSources)
+	w.reserve = slices.Clone(sources[first:])
 	var asking sync.WaitGroup
-	for _, m := range sources[:min(len(sources), maxSources)] {
+	for _, m := range sources[:first] {
 		asking.Go(func() { d.ask(ctx, m, w, got) })
 	}
 	asking.Wait()
@@ -141,9 +154,8 @@ func (d *Delivery) get(ctx context.Context, names []bundle.Name, got func(bundle
 	return fmt.Errorf("%d of the pieces are on no other server that can be reached; if the server that it was deployed from is gone for good, deploy again", len(w.left))
 }
 
-// ask gets chunks from one server until there are none left, or it gives none.
+// ask gets chunks from one server at a time, until there are none left or the attempt has stalled.
 func (d *Delivery) ask(ctx context.Context, m mesh.Member, w *wanted, got func(bundle.Name)) {
-	client := d.o.Cluster.Client(m)
 	lacked := make(map[bundle.Name]bool)
 	wait := askAgain
 	for ctx.Err() == nil && !w.stalled() {
@@ -152,7 +164,7 @@ func (d *Delivery) ask(ctx context.Context, m mesh.Member, w *wanted, got func(b
 			return
 		}
 		if len(some) > 0 {
-			lacking, err := d.receive(ctx, client, some, got)
+			lacking, err := d.receive(ctx, d.o.Cluster.Client(m), some, got)
 			w.back(some, lacking, err)
 			for _, n := range lacking {
 				lacked[n] = true
@@ -160,6 +172,10 @@ func (d *Delivery) ask(ctx context.Context, m mesh.Member, w *wanted, got func(b
 			if err == nil && len(lacking) < len(some) {
 				wait = askAgain
 				continue
+			}
+			if next := w.swap(m); next.Name != m.Name {
+				m, wait = next, askAgain
+				clear(lacked)
 			}
 		} else {
 			clear(lacked)
