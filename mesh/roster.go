@@ -101,8 +101,10 @@ func (r *roster) knows(from origin) bool {
 func (r *roster) assess(now time.Time) {
 	for name, e := range r.entries {
 		if status := r.status(e, now); status != e.member.Status {
-			e.member.Status, e.member.Since = status, now
-			r.changed = true
+			if late := e.member.Status == Failed && status == Left; !late || !e.member.IsTemporary() { // its minute has begun already
+				e.member.Since = now
+			}
+			e.member.Status, r.changed = status, true
 		}
 		if !e.alive && name != r.self && now.Sub(e.member.Since) > rememberedFor(e.member) {
 			delete(r.entries, name)

@@ -252,8 +252,9 @@ func TestRosterForgetsTemporaryMembersAndTheirNotices(t *testing.T) {
 		r.apply(change{m, false}, at(0))
 	}
 	left := originOf(member("left", 0))
-	r.heed(left, at(0))
 	r.assess(at(0))
+	r.heed(left, at(0))
+	r.assess(at(30)) // it had counted as failed until now
 	if r.assess(at(60)); len(r.entries) != 2 || len(r.left()) != 1 {
 		t.Errorf("forgotten too early: %d entries, %d notices", len(r.entries), len(r.left()))
 	}

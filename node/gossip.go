@@ -74,13 +74,7 @@ func (n *Node) refreshMembers() {
 	}
 	n.insights.Events.RecordMembers(n.cluster.Members(), now)
 	failed := hasNewFailure(n.cluster.Members(), now)
-	hadTemporary := n.cluster.HasTemporary()
-	if n.cluster.SetMembers(now); n.cluster.HasTemporary() && !hadTemporary {
-		select {
-		case n.workers.Files.Recheck <- struct{}{}:
-		default:
-		}
-	}
+	n.cluster.SetMembers(now)
 	if failed && n.control.IsNeededForMajority() {
 		n.log.Warn("the cluster loses its majority if this server stops; see: meshnode status")
 	}

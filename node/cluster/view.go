@@ -25,6 +25,8 @@ type View struct {
 	Logger  hclog.Logger
 	// Draining is true from the moment at which this server is about to stop: it starts and leads nothing new.
 	Draining atomic.Bool
+	// TemporaryJoined, which may be nil, has room for one signal that HasTemporary has become true.
+	TemporaryJoined chan struct{}
 
 	members atomic.Pointer[map[string]mesh.Member]
 	clients clients
@@ -48,7 +50,13 @@ func (v *View) SetMembers(now map[string]mesh.Member) {
 			v.clients.drop(name)
 		}
 	}
-	v.members.Store(&now)
+	hadTemporary := v.HasTemporary()
+	if v.members.Store(&now); v.HasTemporary() && !hadTemporary {
+		select {
+		case v.TemporaryJoined <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // Alive is the number of members that are up (count).

@@ -88,7 +88,8 @@ func Open(ctx context.Context, o Options, after *YieldError) (*Joiner, error) {
 		return nil, err
 	}
 	j := &Joiner{o: o, log: o.Logger, dir: o.Folder, Self: Self{Identity: id, Started: time.Now(), Join: o.Settings.Join}}
-	j.Cluster = &cluster.View{Node: o.Settings.Node, ID: id.ID, Version: o.Version, Logger: o.Logger}
+	j.Cluster = &cluster.View{Node: o.Settings.Node, ID: id.ID, Version: o.Version, Logger: o.Logger,
+		TemporaryJoined: make(chan struct{}, 1)}
 	j.Founder = !old && after == nil && founds(o.Settings)
 	j.contacts.mayFound = !old && after == nil && !j.Founder && !o.Settings.Temporary
 	if after != nil {

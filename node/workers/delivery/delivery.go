@@ -40,9 +40,6 @@ type Options struct {
 
 // Delivery has the files of what is deployed.
 type Delivery struct {
-	// Recheck has room for one signal that Options.Holds may have changed without the configuration.
-	Recheck chan struct{}
-
 	o       Options
 	depot   *bundle.Depot
 	log     hclog.Logger
@@ -80,8 +77,7 @@ func Open(o Options) (*Delivery, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the files of releases: %w", err)
 	}
-	d := &Delivery{Recheck: make(chan struct{}, 1), o: o,
-		depot: depot, log: o.Logger.Named("delivery"), rate: rate.NewLimiter(rate.Inf, leastPiece), places: make(chan struct{}, maxGiven),
+	d := &Delivery{o: o, depot: depot, log: o.Logger.Named("delivery"), rate: rate.NewLimiter(rate.Inf, leastPiece), places: make(chan struct{}, maxGiven),
 		arrived: make(chan struct{}, 1), parcels: make(map[string]*parcel), making: make(map[string]*parcel)}
 	d.left = &leftovers{d: d}
 	d.handOvers = &handOvers{d: d, usages: make(map[string]*usage), watched: make(map[string]string),
@@ -110,7 +106,7 @@ func (d *Delivery) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-changes:
-		case <-d.Recheck:
+		case <-d.o.Cluster.TemporaryJoined: // Holds changes with that
 		}
 		if ctx.Err() == nil {
 			d.follow(ctx, d.o.Cluster.State(), &work)
