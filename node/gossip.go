@@ -66,10 +66,11 @@ func (n *Node) refreshMembers() {
 		}
 		n.noteMember(m)
 	}
-	for name := range n.cluster.Members() {
+	for name, m := range n.cluster.Members() {
 		if _, ok := now[name]; !ok {
 			n.plane.Loads.Forget(name)
 			n.plane.Loads.Gone(name)
+			n.cluster.Mux.ForgetPeer(m.Addr)
 		}
 	}
 	n.insights.Events.RecordMembers(n.cluster.Members(), now)

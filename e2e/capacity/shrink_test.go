@@ -42,7 +42,7 @@ type footprint struct{ heapKiB, goroutines, descriptors, series, raftPeers int }
 func measureFootprint(t *testing.T, n *lab.Node) footprint {
 	t.Helper()
 	f := footprint{heapKiB: 1 << 30}
-	for range 200 {
+	for range 50 {
 		m := readMetrics(t, n)
 		f = footprint{min(f.heapKiB, int(m["meshnode_runtime_alloc_bytes"])>>10), int(m["meshnode_runtime_num_goroutines"]), n.Usage().Files,
 			len(m), int(m["meshnode_raft_peers"])}
@@ -69,7 +69,14 @@ func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 	lab.NeedNode(t)
 	const batch, servers = 10, 200
 	l := lab.NewRouted(t, 3)
-	nodes := l.Cluster()
+	var nodes []*lab.Node
+	for i := range 3 {
+		n := l.Host(i+1).Prepare("-join", l.Host(1).IP)
+		n.Env = []string{"GOGC=10"} // so that the heap has little garbage
+		n.Restart()
+		nodes = append(nodes, n)
+	}
+	nodes[0].Voters(time.Minute, 3, 3)
 	nodes[0].Must("start", "-n", "web", "-i", "1", "-host", nodes[0].IP, "-tls", "off", "-policy", "round_robin", lab.App(t, "plain.js"))
 	comeAndGo := func(count int) {
 		for range count / batch {

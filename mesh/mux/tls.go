@@ -97,6 +97,15 @@ func (s peerSessions) Get(string) (*tls.ClientSessionState, bool) { return s.cac
 // Put implements tls.ClientSessionCache.
 func (s peerSessions) Put(_ string, state *tls.ClientSessionState) { s.cache.Put(s.addr, state) }
 
+// ForgetPeer drops the TLS session that is kept for an address.
+func (m *Mux) ForgetPeer(addr string) {
+	if c := m.secure.Load(); c != nil {
+		if _, kept := c.sessions.Get(addr); kept {
+			c.sessions.Put(addr, nil)
+		}
+	}
+}
+
 func alpn(p Protocol) string { return "meshnode-" + string(p) + "/1" }
 
 func protocolOf(negotiated string) (Protocol, bool) {
