@@ -184,8 +184,8 @@ func (o *Options) check() (advertised, error) {
 // longestCluster stands for any cluster ID when room for it is kept.
 const longestCluster = "0123456789012345678901234567890123456789012345678901234567890123"
 
-// Members returns this node and every member it knows, sorted by name. Failed and left members stay for 24 hours (temporary ones for a minute), or until a node of the same
-// name comes back. The slice is the caller's.
+// Members returns this node and every member it knows, sorted by name. Failed and left members stay for 24 hours (temporary
+// ones for a minute), or until a node of the same name comes back. The slice is the caller's.
 func (m *Mesh) Members() []Member { return slices.Clone(*m.facts.members.Load()) }
 
 // Loads returns the latest load record of every peer that is alive or suspect and has sent one. The map is the caller's; the Apps in it are

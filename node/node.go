@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,8 +199,9 @@ func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 		return n.handOver(ctx)
 	}
 	n.drain()
-	if errors.Is(err, control.ErrToldToLeave) || err == nil && n.cluster.IsTemporary() && !n.cluster.IsVoter() {
-		return cmp.Or(n.control.Depart(ctx), err)
+	leaves := errors.Is(err, control.ErrToldToLeave) || err == nil && n.cluster.IsTemporary() && !n.cluster.IsVoter()
+	if leaves && !n.control.Depart(ctx) {
+		return nil
 	}
 	return err
 }

@@ -35,7 +35,8 @@ func (d *day) takeStep(now float64, temporary int) *api.Capacity {
 	for i := range servers {
 		servers[i] = figure.Server{Name: fmt.Sprint(i), Temporary: i >= 3, Usage: &api.LocalUsage{Cores: 4}}
 		for _, demand := range d.history {
-			servers[i].Usage.Steps = append(servers[i].Usage.Steps, api.UsageStep{Spread: min(demand/float64(len(servers)), 3.9), Node: 0.1})
+			servers[i].Usage.Steps = append(servers[i].Usage.Steps,
+				api.UsageStep{Spread: min(demand/float64(len(servers)), 3.9), Node: 0.1})
 		}
 	}
 	return figure.Estimate(servers, 0.6)

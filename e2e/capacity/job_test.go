@@ -126,7 +126,9 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 				}
 			}
 			awaitStatus(t, p.first, 10*time.Second, func(s api.Status) bool {
-				return slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool { return m.Node == "spot-1" && m.Status == "alive" && !m.Drained })
+				return slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool {
+					return m.Node == "spot-1" && m.Status == "alive" && !m.Drained
+				})
 			})
 		})
 	}

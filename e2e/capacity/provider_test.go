@@ -76,7 +76,8 @@ func (p *provider) deployJob(env ...string) {
 			p.remove(name)
 		}
 	})
-	call := fmt.Sprintf(`node -e "http.get({socketPath: '%s', path: process.argv[1]}, (r) => process.exit(+(r.statusCode > 200)))" `, socket)
+	call := fmt.Sprintf(`node -e "http.get({socketPath: '%s', path: process.argv[1]}, (r) => process.exit(+(r.statusCode > 200)))" `,
+		socket)
 	args := []string{"deploy", "-n", "scale", "-total", "1", "-settle", "0"}
 	for _, e := range append(env, "CREATE="+call+"/create/$NAME", "REMOVE="+call+"/remove/$NAME", "MESHNODE_DATA_DIR="+p.first.Dir) {
 		args = append(args, "-env", e)

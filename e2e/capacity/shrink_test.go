@@ -44,8 +44,8 @@ func measureFootprint(t *testing.T, n *lab.Node) footprint {
 	f := footprint{heapKiB: 1 << 30}
 	for range 50 {
 		m := readMetrics(t, n)
-		f = footprint{min(f.heapKiB, int(m["meshnode_runtime_alloc_bytes"])>>10), int(m["meshnode_runtime_num_goroutines"]), n.Usage().Files,
-			len(m), int(m["meshnode_raft_peers"])}
+		f = footprint{min(f.heapKiB, int(m["meshnode_runtime_alloc_bytes"])>>10), int(m["meshnode_runtime_num_goroutines"]),
+			n.Usage().Files, len(m), int(m["meshnode_raft_peers"])}
 	}
 	return f
 }
@@ -113,7 +113,8 @@ func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 		was, is := before[i], measureFootprint(t, n)
 		t.Logf("%s\nbefore %+v\nafter  %+v", n.Name, was, is)
 		// Events and Raft's log have limits of their own, and grow by some hundred bytes for each server.
-		if is.heapKiB > was.heapKiB+1024 || is.goroutines > was.goroutines+10 || is.descriptors > was.descriptors+10 || is.series > was.series+50 {
+		if is.heapKiB > was.heapKiB+1024 || is.goroutines > was.goroutines+10 || is.descriptors > was.descriptors+10 ||
+			is.series > was.series+50 {
 			t.Errorf("%s has grown", n.Name)
 		}
 	}
@@ -147,7 +148,8 @@ func TestElevenServersShrinkToThree(t *testing.T) {
 	for len(nodes) > 3 {
 		s := awaitStatus(t, nodes[0], 2*time.Minute, func(s api.Status) bool {
 			alive := len(slices.DeleteFunc(slices.Clone(s.Members), func(m api.MemberStatus) bool { return m.Status == "failed" }))
-			return s.Quorum && alive == len(nodes) && !slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == "majority_at_risk" })
+			return s.Quorum && alive == len(nodes) &&
+				!slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == "majority_at_risk" })
 		})
 		voter := s.Members[slices.IndexFunc(s.Members, func(m api.MemberStatus) bool { return m.Status == "alive" && m.Role == "voter" })]
 		i := slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == voter.Node })
@@ -159,7 +161,8 @@ func TestElevenServersShrinkToThree(t *testing.T) {
 	begun := time.Now()
 	awaitStatus(t, nodes[0], 2*time.Minute, func(s api.Status) bool {
 		return !slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool {
-			return (m.Role == "voter" || m.Role == "leader") != slices.ContainsFunc(nodes, func(n *lab.Node) bool { return n.Name == m.Node })
+			return (m.Role == "voter" || m.Role == "leader") !=
+				slices.ContainsFunc(nodes, func(n *lab.Node) bool { return n.Name == m.Node })
 		})
 	})
 	t.Logf("the three servers have all votes %s after the last stop", time.Since(begun).Round(time.Second))

@@ -53,16 +53,19 @@ func TestTemporaryServersGoAtOnce(t *testing.T) {
 	first := l.Host(1).Start()
 	others := startTemporary(l, 5)
 	first.Voters(30*time.Second, 5, 1)
-	first.Must("start", "-n", "web", "-i", "1", "-host", "shop.test", "-host", first.IP, "-tls", "off", "-policy", "round_robin", lab.App(t, "plain.js"))
+	first.Must("start", "-n", "web", "-i", "1", "-host", "shop.test", "-host", first.IP, "-tls", "off", "-policy", "round_robin",
+		lab.App(t, "plain.js"))
 	first.Must("start", "-n", "bot", "-total", "1", lab.App(t, "release.js"), "--", "3200")
 	const all = "bot@h1 web@h1 web@h2 web@h3 web@h4 web@h5"
 	awaitWorkers(t, first, all)
 	bot := pidOf(t, first, "bot")
-	if r := first.Run("start", "-n", "db", "-total", "1", "-on-node", "h2", lab.App(t, "release.js")); !strings.Contains(r.Err, "h2 is temporary") {
+	r := first.Run("start", "-n", "db", "-total", "1", "-on-node", "h2", lab.App(t, "release.js"))
+	if !strings.Contains(r.Err, "h2 is temporary") {
 		t.Errorf("a single worker for a temporary server: exit %d, %s", r.Code, r.Err)
 	}
 
-	load := lab.StartLoad(50, []*http.Client{l.Client(true), l.Client(false)}, []string{first.URL(80, "/?ms=50"), first.URL(3000, "/?ms=50")})
+	load := lab.StartLoad(50, []*http.Client{l.Client(true), l.Client(false)},
+		[]string{first.URL(80, "/?ms=50"), first.URL(3000, "/?ms=50")})
 	lab.Eventually(t, time.Minute, func() error { return suite.AtLeast(load.Sent(), 100) })
 	for _, n := range others {
 		n.Signal(syscall.SIGTERM)
@@ -164,18 +167,22 @@ func TestReleaseOutlivesTheTemporaryServers(t *testing.T) {
 	lab.NeedNode(t)
 	l := lab.New(t, 3)
 	first := l.Host(1).Start("-no-workers")
-	second := startTemporary(l, 2)[0]
+	second := l.Host(2).Start("-join", first.IP, "-temporary", "-tag", "pool=web")
 	first.Voters(20*time.Second, 2, 1)
 	second.Voters(20*time.Second, 2, 1)
 	first.Must("set", "deploy_rate=1")
-	p := project.New(t, l, second, "name: shop, script: release.js, args: '3000'")
+	p := project.New(t, l, second, "name: shop, on: {tags: {pool: web}}, script: release.js, args: '3000'")
 	p.Write("release.js", fmt.Sprintf("require(%q)", lab.App(t, "release.js")))
 	noise := make([]byte, 4<<20)
 	_, _ = rand.Read(noise)
 	p.Write("noise.bin", string(noise))
 	p.Deploy(0, "-settle", "0")
 	second.Kill()
-	l.Host(3).Start("-join", first.IP, "-temporary")
+	suite.AwaitOutput(t, first, "shop runs nowhere: no server that is up fits the tag pool=web", "status")
+	if r := first.Run("leave", "h2"); r.Code != 2 || !strings.Contains(r.Err, "h2 cannot be reached") {
+		t.Errorf("leave of a dead server: exit %d, %s", r.Code, r.Err)
+	}
+	l.Host(3).Start("-join", first.IP, "-temporary", "-tag", "pool=web")
 	awaitWorkers(t, first, "shop@h3")
 }
 
@@ -212,17 +219,20 @@ func TestVoterSaysThatItsStopCostsTheMajority(t *testing.T) {
 	}
 	warns(t, nodes[1], "if one more of h1, h2 is lost, ", "start h3 again", 20*time.Second)
 	nodes[1].Must("set", "idle_timeout=1h")
-	if r := nodes[0].Run("leave", "h2"); r.Code != 2 || !strings.Contains(r.Err, "without h2 too few voters are up (down: h3)") {
-		t.Errorf("leave: exit %d, %s", r.Code, r.Err)
+	project.ExpectText(t, nodes[1].Must("leave"), "without h2 too few voters are up")
+	if code, out, err := nodes[1].Exited(20 * time.Second); code != 0 || err != nil {
+		t.Fatalf("exit %d, %v\n%s", code, err, out)
 	}
-	l.AddHost().Start("-join", nodes[0].IP, "-temporary")
-	suite.MemberStatus(t, nodes[0], "h4", "alive", 20*time.Second)
+	nodes[1].Restart() // it has kept its data and its vote
+	lab.Eventually(t, 30*time.Second, func() error {
+		if r := nodes[1].Run("set", "idle_timeout=2h"); r.Code != 0 {
+			return errors.New(r.Err)
+		}
+		return nil
+	})
+	suite.MemberStatus(t, nodes[1], "h1", "alive", 20*time.Second)
 	if err := nodes[1].Stop(time.Minute); err != nil {
 		t.Fatal(err)
-	}
-	suite.MemberStatus(t, nodes[0], "h2", "failed", 30*time.Second)
-	if r := nodes[0].Run("leave"); r.Code != 2 || !strings.Contains(r.Err, "no majority to take it") {
-		t.Errorf("leave without a majority: exit %d, %s", r.Code, r.Err)
 	}
 	for _, text := range []string{"loses its majority if this server stops", "loses its majority with this stop"} {
 		if !strings.Contains(nodes[1].Output(), text) || strings.Contains(nodes[2].Output(), text) {
@@ -252,10 +262,12 @@ func TestServersLeaveByName(t *testing.T) {
 
 func TestDrainLastsForOneTemporaryServer(t *testing.T) {
 	lab.Beside(t)
-	l := lab.New(t, 2)
+	l := lab.New(t, 3)
 	first := l.Host(1).Start()
-	second := startTemporary(l, 2)[0]
-	first.Voters(20*time.Second, 2, 1)
+	others := startTemporary(l, 3)
+	second := others[0]
+	first.Voters(20*time.Second, 3, 1)
+	others[1].Kill() // it still counts as alive, and does not answer
 	first.Must("drain", "h2")
 	for _, drained := range []bool{true, false} {
 		if err := second.Stop(time.Minute); err != nil {
@@ -279,5 +291,28 @@ func TestDrainLastsForOneTemporaryServer(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+// The shell stands for systemd, which tells its main process so.
+func TestServerThatIsToldToLeaveStaysOutUnderSystemd(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 2)
+	first := l.Host(1).Start()
+	second := l.Host(2).Prepare("-join", first.IP)
+	second.Program = filepath.Join(t.TempDir(), "service")
+	script := fmt.Appendf(nil, "#!/bin/sh\nSYSTEMD_EXEC_PID=$$ exec %s \"$@\"\n", lab.Binary(t))
+	if err := os.WriteFile(second.Program, script, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	second.Restart()
+	first.Voters(20*time.Second, 2, 1)
+	first.Must("leave", "-node", "h2")
+	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(strings.Count(second.Output(), "stays out until"), 1) })
+	if _, _, err := second.Exited(time.Second); err == nil {
+		t.Error("the node has ended, and systemd would start it again")
+	}
+	if err := second.Stop(20 * time.Second); err != nil {
+		t.Error(err)
 	}
 }

@@ -31,7 +31,8 @@ func TestCapacityIsInAllViews(t *testing.T) {
 			t.Errorf("%s has no capacity:\n%s", view, text)
 		}
 	}
-	if _, text := get(t.Context(), browser, "http://127.0.0.1:7947/metrics", "localhost"); !strings.Contains(text, "\nmeshnode_capacity_servers 2\n") {
+	_, text := get(t.Context(), browser, "http://127.0.0.1:7947/metrics", "localhost")
+	if !strings.Contains(text, "\nmeshnode_capacity_servers 2\n") {
 		t.Errorf("the metrics have no capacity:\n%s", text)
 	}
 }

@@ -25,7 +25,8 @@ func temporaryOperations() []operation {
 		{name: "stop-temporary", often: 2, on: while(true), do: func(w *world, on string, _ *lab.Node) error { return w.stop(on) },
 			then: gone, costs: lasting, limit: returning},
 		{name: "leave-temporary", often: 1, on: while(true), do: toldToLeave, then: gone, costs: lasting, limit: returning},
-		{name: "kill-temporary", often: 1, on: while(true), do: func(w *world, on string, _ *lab.Node) error { w.nodes[on].Kill(); return nil },
+		{name: "kill-temporary", often: 1, on: while(true),
+			do:   func(w *world, on string, _ *lab.Node) error { w.nodes[on].Kill(); return nil },
 			then: gone, costs: anything, limit: healing},
 	}
 }

@@ -20,7 +20,7 @@ func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (a
 	}
 	if api.Note(ctx, "node", node); in.Undo {
 		api.Note(ctx, "undo", "true")
-	} else if older := c.older(ctx, fsm.VersionOfDeployments); len(older) > 0 {
+	} else if older := c.unableToDrain(ctx); len(older) > 0 {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade that server first",
 			"the server %s runs an older version of meshnode, or does not answer; an older one cannot drain a server", older[0])
 	} else if m := c.cluster.Members()[node]; m.IsTemporary() {
@@ -30,6 +30,13 @@ func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (a
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.DrainPrefix + node: value}}})
 	return api.Change{Index: index}, err
+}
+
+// unableToDrain names the servers that may not know drains. Gossip vouches for a silent one, such as one that was just switched off.
+func (c *apps) unableToDrain(ctx context.Context) []string {
+	return slices.DeleteFunc(c.older(ctx, fsm.VersionOfDeployments), func(name string) bool {
+		return c.cluster.Members()[name].KnowsTemporary()
+	})
 }
 
 // drainWarnings remind of a server that was emptied for maintenance.

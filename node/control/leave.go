@@ -3,12 +3,12 @@ package control
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"meshnode/mesh"
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 )
 
 // ErrToldToLeave ends a node that is still to drain and to call Depart, because an operator on another server wants that.
@@ -23,11 +23,11 @@ func (c *overview) leave(ctx context.Context, _ api.Request, _ api.None) (api.No
 		return api.None{}, err
 	}
 	c.o.Drain()
-	if err := c.depart(ctx); err != nil {
-		c.o.End(err)
-		return api.None{}, err
+	if c.depart(ctx) {
+		c.o.End(ErrLeft)
+	} else {
+		c.o.End(nil)
 	}
-	c.o.End(ErrLeft)
 	return api.None{}, nil
 }
 
@@ -38,8 +38,11 @@ func (c *overview) leaveMember(ctx context.Context, r api.Request, _ api.None) (
 	switch m, known := c.cluster.Members()[node]; {
 	case !known:
 		return api.None{}, api.Errorf(api.CodeNotFound, "see: meshnode members", "there is no server %q", node)
-	case m.IsGone():
+	case m.Status == mesh.Left:
 		return api.None{}, nil
+	case m.IsGone():
+		return api.None{}, api.Errorf(api.CodeConflict, "it is forgotten within a minute, and joins again if it returns",
+			"the temporary server %s cannot be reached", node)
 	case m.Status == mesh.Failed:
 		return api.None{}, api.Errorf(api.CodeConflict, "if it is gone for good: meshnode force-leave "+api.Word(node), "%s is down", node)
 	case node == c.cluster.Node:
@@ -65,7 +68,7 @@ func (c *overview) leaveSoon(context.Context, api.Request, api.None) (api.None, 
 	return api.None{}, err
 }
 
-// beginLeave refuses a leave after which the others could change nothing.
+// beginLeave refuses the leave of a server that has no successor.
 func (c *overview) beginLeave() error {
 	const keep = "stop the node instead; its configuration is kept"
 	node, t := c.cluster.Node, turnoutOf(c.cluster.PermanentServers(), c.cluster.Members())
@@ -74,35 +77,31 @@ func (c *overview) beginLeave() error {
 		return api.Errorf(api.CodeInvalid, keep, "this is the last server of the cluster, and the configuration would be lost")
 	case voter && t.votes == 1 && len(t.waiting) == 0:
 		return api.Errorf(api.CodeInvalid, keep, "%s has the only vote, and no permanent server is up to take it", node)
-	case voter && 2*len(t.voting) <= t.votes:
-		return api.Errorf(api.CodeNoQuorum, "bring them back first, or see: meshnode help recover",
-			"%s has a vote, and there is no majority to take it (down: %s)", node, strings.Join(t.down, ", "))
-	case voter && t.votes > 1 && 2*(len(t.voting)-1) <= t.votes-1:
-		return api.Errorf(api.CodeConflict, "start them again, or remove them first with: meshnode force-leave",
-			"without %s too few voters are up (down: %s)", node, strings.Join(t.down, ", "))
 	}
 	c.leaving.Store(true)
 	return nil
 }
 
-// depart tells the others that this server leaves, and waits until its vote is gone. After an error its data must be kept.
-func (c *overview) depart(ctx context.Context) error {
+// depart tells the others that this server leaves, and reports whether its vote is gone. If not, the majority may need its data.
+func (c *overview) depart(ctx context.Context) bool {
 	telling, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveWait) // after the drain there is no way back
 	defer cancel()
 	if err := c.cluster.Gossip.Leave(telling); err != nil {
 		c.log.Warn("the other servers may not have heard that this one leaves", "err", err)
 	}
 	for deadline := time.Now().Add(voteWait); c.cluster.IsVoter(); <-time.After(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s has stopped, but keeps its data: the others could not take its vote; start it again, "+
-				"and let one server leave at a time", c.cluster.Node)
+		t := turnoutOf(c.cluster.PermanentServers(), c.cluster.Members())
+		others := slices.DeleteFunc(t.voting, func(name string) bool { return name == cluster.ServerName(c.cluster.ID) })
+		if t.votes > 1 && 2*len(others) < t.votes || time.Now().After(deadline) {
+			c.log.Warn("the other servers have no majority to take this one's vote, so it keeps its data; start it again to bring it back")
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
-// Depart is for a node that has drained. See depart.
-func (c *Control) Depart(ctx context.Context) error { return c.all.depart(ctx) }
+// Depart is for a node that has drained. It reports whether the node may delete its data.
+func (c *Control) Depart(ctx context.Context) bool { return c.all.depart(ctx) }
 
 // IsLeaving reports whether this server is about to give up its vote.
 func (c *Control) IsLeaving() bool { return c.all.leaving.Load() }

@@ -19,6 +19,11 @@ import (
 func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 	var out []api.Warning
 	for name, app := range state.Apps.All() {
+		if !app.Stopped && c.lacksFittingServer(app) {
+			out = append(out, api.Warning{Code: "unplaced", App: name,
+				What:   fmt.Sprintf("%s runs nowhere: no server that is up fits %s", name, ruleText(app.Placement)),
+				Remedy: "it starts as soon as there is one; see: meshnode members"})
+		}
 		if app.Stopped || app.Placement.Total == 0 {
 			continue
 		}
@@ -38,6 +43,19 @@ func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 		}
 	}
 	return out
+}
+
+// lacksFittingServer reports whether an app for all servers of a zone or tag has none. No other warning tells of temporary ones that went.
+func (c *overview) lacksFittingServer(app spec.App) bool {
+	if p := app.Placement; p.IsZero() || p.Total > 0 || len(p.Nodes) > 0 {
+		return false
+	}
+	for _, m := range c.cluster.Members() {
+		if m.Status.Up() && cluster.MayRun(app, m) {
+			return false
+		}
+	}
+	return true
 }
 
 // placeable is an error if no server of the cluster may run the app.

@@ -14,7 +14,8 @@ import (
 func Plan(in Inputs) []Change {
 	v := newView(in)
 	for _, rule := range []func() (Change, bool){
-		v.temporaryVoter, v.leaderLeft, v.left, v.replaced, v.readdress, v.dead, v.promote, v.longDead, v.surplus, v.spread, v.add, v.forget,
+		v.temporaryVoter, v.leaderLeft, v.left, v.replaced, v.readdress, v.dead, v.promote, v.longDead,
+		v.surplus, v.spread, v.add, v.forget,
 	} {
 		if c, ok := rule(); ok {
 			return []Change{c}

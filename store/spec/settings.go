@@ -65,7 +65,8 @@ const MaxKeepAlive = 24 * time.Hour
 
 // defaults of all settings.
 func defaults() map[string]string {
-	return map[string]string{SettingForward: ForwardTLS, SettingIdle: "0", SettingKeepAlive: "75s", SettingHTTPPort: "80", SettingHTTPSPort: "443", SettingCA: defaultCA, SettingEmail: "", SettingEAB: "", SettingDeployRate: "10",
+	return map[string]string{SettingForward: ForwardTLS, SettingIdle: "0", SettingKeepAlive: "75s", SettingHTTPPort: "80",
+		SettingHTTPSPort: "443", SettingCA: defaultCA, SettingEmail: "", SettingEAB: "", SettingDeployRate: "10",
 		SettingTargetLoad: "60"}
 }
 
@@ -118,11 +119,7 @@ func NormalSetting(key, value string) (string, error) {
 	case SettingEAB:
 		return normalEAB(value)
 	case SettingDeployRate:
-		if n, err := strconv.ParseUint(value, 10, 20); value != "" && err != nil {
-			return "", fmt.Errorf("%s: %q is no number of megabytes per second, and not 0 for no limit", key, clip(value))
-		} else if value != "" {
-			value = strconv.FormatUint(n, 10)
-		}
+		return normalDeployRate(value)
 	default:
 		return normalDrain(key, value)
 	}
@@ -130,6 +127,17 @@ func NormalSetting(key, value string) (string, error) {
 		return "", nil
 	}
 	return value, nil
+}
+
+func normalDeployRate(value string) (string, error) {
+	n, err := strconv.ParseUint(value, 10, 20)
+	switch {
+	case value == "" || strconv.FormatUint(n, 10) == defaults()[SettingDeployRate]:
+		return "", nil
+	case err != nil:
+		return "", fmt.Errorf("%s: %q is no number of megabytes per second, and not 0 for no limit", SettingDeployRate, clip(value))
+	}
+	return strconv.FormatUint(n, 10), nil
 }
 
 // normalTargetLoad checks a percentage.
@@ -185,8 +193,8 @@ func normalEAB(value string) (string, error) {
 
 // SettingKeys lists the keys of all settings, sorted.
 func SettingKeys() []string {
-	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward, SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive,
-		SettingTargetLoad}
+	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward,
+		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive, SettingTargetLoad}
 }
 
 // Setting returns the value of a setting, its default where it is not set.

@@ -98,7 +98,8 @@ func primariesOn(node string, workers []api.WorkerStatus) (losses []string) {
 }
 
 // confirmLoss names what only one server has, and asks if somebody is at the terminal. An empty node is the one that answers.
-func confirmLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
+func confirmLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool,
+	further ...func(status api.Status, node string) (loss string)) bool {
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
 		return true // the verb itself reports a node that does not answer
@@ -113,6 +114,11 @@ func confirmLoss(ctx context.Context, c *console, client *api.Client, node strin
 	}
 	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // without them, that warning is left out
 	losses = append(losses, primariesOn(node, workers)...)
+	for _, find := range further {
+		if loss := find(status, node); loss != "" {
+			losses = append(losses, loss)
+		}
+	}
 	for _, loss := range losses {
 		c.say("warning: %s", loss)
 	}
@@ -150,7 +156,9 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 		if all := slices.Compact(slices.Sorted(slices.Values(paths[project]))); len(all) > 0 {
 			others = slices.DeleteFunc(others, func(folder string) bool { return folder == foldername.Of(project) })
 			loss := fmt.Sprintf("only %s has what %s has written there to %s", node, project, strings.Join(all, ", "))
-			if m.Status == "alive" {
+			if m.Temporary {
+				loss += "; it is temporary, so no snapshot has a copy"
+			} else if m.Status == "alive" {
 				loss += "; meshnode snapshot save -shared keeps a copy"
 			}
 			losses = append(losses, loss)

@@ -41,7 +41,7 @@ func leaveVerb() verb {
 					return err
 				}
 				return f.with(c, func(client *api.Client) error {
-					if !confirmLoss(ctx, c, client, "", *yes) {
+					if !confirmLeave(ctx, c, client, "", *yes) {
 						return quiet{exitRefused}
 					}
 					return f.leave(ctx, c, client)
@@ -91,7 +91,7 @@ func (f *changeFlags) waitEnd(ctx context.Context, client *api.Client) error {
 
 // leaveNamed has a server leave, and waits until it has.
 func (f *changeFlags) leaveNamed(ctx context.Context, c *console, client *api.Client, node string, yes bool) error {
-	if !confirmLoss(ctx, c, client, node, yes) {
+	if !confirmLeave(ctx, c, client, node, yes) {
 		return quiet{exitRefused}
 	}
 	before, err := api.Ask(ctx, client, api.OpStatus, api.None{})
@@ -126,9 +126,40 @@ func (f *changeFlags) waitLeft(ctx context.Context, client *api.Client, node str
 		case err != nil || asked:
 		case i < 0 || status.Members[i].Status == "left" && status.Members[i].Role == "":
 			return nil
+		case status.Members[i].Status == "failed" && status.Members[i].Role == "":
+			return fmt.Errorf("%s is down, and has not said that it has left; it may join again", node)
 		case status.Members[i].Status == "left" && !status.Quorum && status.Members[i].Role == "non-voter":
 			return nil
+		case status.Members[i].Status == "left" && costsMajority(status, node):
+			return fmt.Errorf("%s has stopped, but there is no majority to take its vote; start it again, or another voter", node)
 		}
 	}
 	return fmt.Errorf("not waiting any longer for %s to leave; see: meshnode status", node)
+}
+
+// confirmLeave is confirmLoss, and warns first if the majority goes with the server.
+func confirmLeave(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
+	return confirmLoss(ctx, c, client, node, yes, func(status api.Status, node string) string {
+		if !costsMajority(status, node) {
+			return ""
+		}
+		return fmt.Sprintf("without %s too few voters are up, and nothing can be changed; it keeps its data until its vote is taken", node)
+	})
+}
+
+// costsMajority reports whether a server votes, and the other voters that are up could not go on without it.
+func costsMajority(status api.Status, node string) bool {
+	votes, others, up := false, 0, 0
+	for _, m := range status.Members {
+		switch {
+		case m.Role != "voter" && m.Role != "leader":
+		case m.Node == node:
+			votes = true
+		case m.Status == "alive" || m.Status == "suspect":
+			others, up = others+1, up+1
+		default:
+			others++
+		}
+	}
+	return votes && others > 0 && 2*up <= others
 }

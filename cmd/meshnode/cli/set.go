@@ -45,7 +45,7 @@ func setVerb() verb {
 			"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
 			"                    finding begins and ends. It is kept encrypted.",
 			"target_load=60      the share of their cores, in percent, above which status",
-			"                    wants more servers.",
+			"                    wants more servers; 10 to 90.",
 		},
 		examples: []string{"meshnode set", "meshnode set address=10.0.0.100", "meshnode set forward=plain", "meshnode set idle_timeout=1h forward=tls"},
 		declare: func(fs *flag.FlagSet) action {

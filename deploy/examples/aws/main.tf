@@ -63,7 +63,7 @@ resource "aws_security_group" "servers" {
   vpc_id      = data.aws_subnet.servers.vpc_id
 
   ingress {
-    description = "The app's clients"
+    description = "Clients of the app"
     from_port   = 3000
     to_port     = 3000
     protocol    = "tcp"

@@ -32,6 +32,9 @@ func (j *Joiner) greeted(ctx context.Context, _ api.Request, from api.Hello) (ap
 	for _, m := range j.Cluster.Members() {
 		// The same place with another identity is a server whose disk was wiped: it takes its place again.
 		if m.Name == from.Node && m.ID != from.ID && m.Addr != from.Addr && m.Status.Up() {
+			if m.IsTemporary() && mesh.IsTemporary(from.ID) { // its successor may boot before its death is noticed
+				return mine, api.Errorf(api.CodeUnavailable, "", "a server named %s is still a member, at %s", from.Node, m.Addr)
+			}
 			return mine, taken(from.Node, m.Addr)
 		}
 		// It may have moved. Whoever still answers at the old address says whether he is the same.

@@ -26,7 +26,8 @@ func CheckTemporary(s config.Settings) error {
 	case err != nil || member && id.ID == "":
 		return nil //nolint:nilerr // Open reports that too
 	case member && s.Temporary && !mesh.IsTemporary(id.ID):
-		return errors.New("-temporary: this server has joined as a permanent one; to change that, start it without the flag and run: meshnode leave")
+		return errors.New("-temporary: this server has joined as a permanent one; " +
+			"to change that, start it without the flag and run: meshnode leave")
 	case member && !s.Temporary && mesh.IsTemporary(id.ID):
 		return errors.New("this server has joined as a temporary one; start it with -temporary, and to change that run: meshnode leave")
 	case !member && s.Temporary && !slices.ContainsFunc(s.Join, func(addr string) bool { return !own(addr, s) }):

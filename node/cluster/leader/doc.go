@@ -5,5 +5,6 @@
 //
 // Concurrency: every task is one goroutine of the store's, from the moment at which this server leads until it does no more. Renew may be called at any time.
 //
-// Read leader.go, candidates.go, rollout.go, deployments.go, places.go, drains.go, then grants.go (which server may run what is to run once).
+// Read leader.go, candidates.go, rollout.go, deployments.go, places.go, drains.go, then grants.go
+// (which server may run what is to run once).
 package leader

@@ -172,8 +172,12 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 // describeMembers returns what has become of the other servers. Of the servers that see it, only the first keeper says so.
 // It cannot tell whether the other one has failed or it is cut off itself: the finding of the majority says that later.
 func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
+	own := mesh.Member{Name: self, ID: now[self].ID}
+	if own.IsTemporary() { // if it sees no permanent server, it is the one that is cut off
+		return nil
+	}
 	for _, m := range now {
-		if m.Status.Up() && m.Name != self && cluster.CompareKeepers(m, mesh.Member{Name: self, ID: now[self].ID}) < 0 && before[m.Name].Status.Up() {
+		if m.Status.Up() && cluster.CompareKeepers(m, own) < 0 && before[m.Name].Status.Up() {
 			return nil
 		}
 	}

@@ -93,7 +93,8 @@ func addWorker(step *api.UsageStep, app spec.App, used float64, doubtful bool) {
 	step.Spread, step.Doubtful = step.Spread+d.Spread, step.Doubtful+d.Doubtful
 	if !app.Placement.IsZero() {
 		rule := fmt.Sprint(app.Placement.Zone, app.Placement.Tags)
-		step.Restricted[rule] = api.Demand{Spread: step.Restricted[rule].Spread + d.Spread, Doubtful: step.Restricted[rule].Doubtful + d.Doubtful}
+		sum := step.Restricted[rule]
+		step.Restricted[rule] = api.Demand{Spread: sum.Spread + d.Spread, Doubtful: sum.Doubtful + d.Doubtful}
 	}
 }
 
