@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -98,27 +99,25 @@ func primariesOn(node string, workers []api.WorkerStatus) (losses []string) {
 }
 
 // confirmLoss names what only one server has, and asks if somebody is at the terminal. An empty node is the one that answers.
-func confirmLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool,
-	further ...func(status api.Status, node string) (loss string)) bool {
+func confirmLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
 		return true // the verb itself reports a node that does not answer
 	}
-	if node == "" {
-		node = status.Node
-	}
+	return confirmLosses(c, listLosses(ctx, client, status, cmp.Or(node, status.Node)), yes)
+}
+
+func listLosses(ctx context.Context, client *api.Client, status api.Status, node string) []string {
 	apps, err := client.Apps(ctx, appNames(status))
 	losses := onlyOn(node, status, apps)
 	if err != nil {
 		losses = []string{fmt.Sprintf("it is not known which apps and data only %s has: %v", node, err)}
 	}
 	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // without them, that warning is left out
-	losses = append(losses, primariesOn(node, workers)...)
-	for _, find := range further {
-		if loss := find(status, node); loss != "" {
-			losses = append(losses, loss)
-		}
-	}
+	return append(losses, primariesOn(node, workers)...)
+}
+
+func confirmLosses(c *console, losses []string, yes bool) bool {
 	for _, loss := range losses {
 		c.say("warning: %s", loss)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -137,14 +138,18 @@ func (f *changeFlags) waitLeft(ctx context.Context, client *api.Client, node str
 	return fmt.Errorf("not waiting any longer for %s to leave; see: meshnode status", node)
 }
 
-// confirmLeave is confirmLoss, and warns first if the majority goes with the server.
+// confirmLeave is confirmLoss, and also warns if the majority goes with the server.
 func confirmLeave(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
-	return confirmLoss(ctx, c, client, node, yes, func(status api.Status, node string) string {
-		if !costsMajority(status, node) {
-			return ""
-		}
-		return fmt.Sprintf("without %s too few voters are up, and nothing can be changed; it keeps its data until its vote is taken", node)
-	})
+	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	if err != nil {
+		return true // the verb itself reports a node that does not answer
+	}
+	node = cmp.Or(node, status.Node)
+	losses := listLosses(ctx, client, status, node)
+	if costsMajority(status, node) {
+		losses = append(losses, "without "+node+" too few voters are up, and nothing can be changed; it keeps its data until its vote is taken")
+	}
+	return confirmLosses(c, losses, yes)
 }
 
 // costsMajority reports whether a server votes, and the other voters that are up could not go on without it.
