@@ -94,14 +94,19 @@ func TestTemporaryServersGoAtOnce(t *testing.T) {
 	for _, n := range others {
 		n.Kill()
 	}
-	took := awaitStatus(t, first, 70*time.Second, func(s api.Status) error {
-		stays := func(m api.MemberStatus) bool { return m.Temporary && (suite.Full() || m.Role != "") } // gossip takes a minute
-		if len(s.Warnings) > 0 || slices.ContainsFunc(s.Members, stays) {
-			return fmt.Errorf("warnings %+v, members %+v", s.Warnings, s.Members)
-		}
-		return nil
-	})
-	t.Logf("no trace of the killed servers after %s", took)
+	awaitNone := func(limit time.Duration, stays func(api.MemberStatus) bool) time.Duration {
+		return awaitStatus(t, first, limit, func(s api.Status) error {
+			if len(s.Warnings) > 0 || slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool { return m.Temporary && stays(m) }) {
+				return fmt.Errorf("warnings %+v, members %+v", s.Warnings, s.Members)
+			}
+			return nil
+		})
+	}
+	took := awaitNone(70*time.Second, func(m api.MemberStatus) bool { return m.Role != "" })
+	t.Logf("the killed servers are removed, and there is no warning, after %s", took)
+	if suite.Full() { // gossip lists them for a minute from their failure
+		t.Logf("they are forgotten after %s", took+awaitNone(time.Minute, func(api.MemberStatus) bool { return true }))
+	}
 	if now := pidOf(t, first, "bot"); now != bot {
 		t.Errorf("the single worker was %s, and is %s", bot, now)
 	}

@@ -147,7 +147,7 @@ func confirmLeave(ctx context.Context, c *console, client *api.Client, node stri
 	node = cmp.Or(node, status.Node)
 	losses := listLosses(ctx, client, status, node)
 	if costsMajority(status, node) {
-		losses = append(losses, "without "+node+" too few voters are up, and nothing can be changed; it keeps its data until its vote is taken")
+		losses = append(losses, "without "+node+" too few voters are up, and nothing can be changed; it keeps its data")
 	}
 	return confirmLosses(c, losses, yes)
 }

@@ -56,7 +56,7 @@ func (c *console) helpOverview(all bool) error {
 	}
 	b.WriteString(`
 Examples:
-  meshnode -join 10.0.0.1   found or join the cluster of that server
+  meshnode -join 10.0.0.1   found or join its cluster; -temporary for a busy hour
   meshnode deploy           run the app of this folder on every server
 
 Help on a command: meshnode help <command>
