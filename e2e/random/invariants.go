@@ -115,6 +115,8 @@ func (w *world) wanted(name string) int {
 		return 0
 	case f.once:
 		return a.workers
+	case f.settings["serves"] != nil: // it stays off the temporary server
+		return a.workers * len(w.now.up())
 	default:
 		return a.workers * len(w.now.running())
 	}
