@@ -29,13 +29,15 @@ func leaveVerb() verb {
 			node := fs.String("node", "", "the server's `name`, in place of the argument")
 			return func(ctx context.Context, c *console, in input) error {
 				names := slices.Concat(in.args, in.after)
-				if fs.Visit(func(given *flag.Flag) {
+				fs.Visit(func(given *flag.Flag) {
 					if given.Name == "node" {
 						names = append(names, *node)
 					}
-				}); len(names) > 1 || slices.Contains(names, "") { // an unset variable must not mean this server
+				})
+				if len(names) > 1 || slices.Contains(names, "") { // an unset variable must not mean this server
 					return usagef("name one server, as `meshnode members` shows it")
-				} else if len(names) == 1 {
+				}
+				if len(names) == 1 {
 					return f.with(c, func(client *api.Client) error { return f.leaveNamed(ctx, c, client, names[0], *yes) })
 				}
 				if err := f.oneServer(c); err != nil {

@@ -103,12 +103,12 @@ func (d *Delivery) Run(ctx context.Context) {
 	}
 	for changes := d.o.Cluster.Store.Watch(ctx); ; {
 		select {
-		case <-ctx.Done():
-			return
-		case <-changes:
+		case c, open := <-changes:
+			if !open {
+				return
+			}
+			d.follow(ctx, c, &work)
 		case <-d.o.Cluster.TemporaryJoined: // Holds changes with that
-		}
-		if ctx.Err() == nil {
 			d.follow(ctx, d.o.Cluster.State(), &work)
 		}
 	}
