@@ -236,6 +236,7 @@ func allRoutes() map[string]string {
 		"GET /v1/tokens": "", "POST /v1/tokens": `{"seconds":60,"uses":1}`, "DELETE /v1/tokens/ab": "",
 		"POST /v1/key/rotate": `{}`, "POST /v1/kill": "", "GET /v1/snapshot": "", "GET /v1/recover": "", "POST /v1/recover": `{"lost":["b"]}`,
 		"GET /v1/backup": "", "POST /v1/members/b/shared": "", "POST /v1/restore": `{}`, "POST /v1/members/b/drain": `{}`,
+		"DELETE /v1/members/b": "",
 	}
 }
 

@@ -81,6 +81,7 @@ func (f *fake) operators() []Route {
 		by(f, OpRevokeToken, None{}), by(f, OpRotateKey, Rotation{Key: "k"}), by(f, OpSnapshot, Snapshot{Index: 7, State: []byte{0, 255}}),
 		by(f, OpRecovered, Recovery{Node: "a", Running: true}), by(f, OpRecover, Recovery{Node: "a", Voters: 3}),
 		OpBackup.By(f.echo), OpRestoreShared.By(f.echo), by(f, OpRestoreRecords, None{}), by(f, OpDrain, changed()),
+		by(f, OpLeaveMember, None{}),
 	}
 }
 
@@ -88,7 +89,7 @@ func (f *fake) operators() []Route {
 func (f *fake) peers() []Route {
 	return []Route{
 		OpLocalBackup.By(f.echo), OpLocalRestoreShared.By(f.echo), by(f, OpCopyAudit, None{}),
-		by(f, OpForget, None{}),
+		by(f, OpForget, None{}), by(f, OpLocalLeave, None{}),
 		by(f, OpHello, f.hello), by(f, OpApply, Applied{42}), by(f, OpRenew, Applied{7}), by(f, OpLocalData, []Check{}), by(f, OpLocalStatus, f.local), OpLocalLogs.By(f.logs), by(f, OpLocalAudit, Audit{}),
 		by(f, OpLocalExplain, Explanation{App: "api"}), by(f, OpLocalTend, None{}), by(f, OpLocalAdmissions, []Admission{{Node: "d"}}), by(f, OpLocalAdmit, Admission{Node: "d"}),
 		by(f, OpLeadRotation, Rotation{Key: "k"}), by(f, OpKeyState, KeyState{Key: "k"}), by(f, OpStepKey, None{}), by(f, OpKnock, Knocked{}),

@@ -94,6 +94,7 @@ func fuzzed(f *testing.F, routes []string, server func(*fake) *Server, ctx func(
 func FuzzOperatorBodies(f *testing.F) {
 	routes := []string{
 		"POST /v1/apps", "POST /v1/settings", "POST /v1/upgrade", "POST /v1/apps/{app}/reload", "POST /v1/apps/{app}/scale", "POST /v1/apps/{app}/rollback",
+		"DELETE /v1/members/{node}",
 		"POST /v1/apps/{app}/stop", "POST /v1/apps/{app}/secrets", "DELETE /v1/apps/{app}", "POST /v1/orders/{order}", "POST /v1/operators", "DELETE /v1/operators/{operator}", "POST /v1/admissions", "POST /v1/recover", "POST /v1/tokens", "POST /v1/key/rotate", "POST /v1/members/{app}/leave",
 		"POST /v1/leave", "GET /v1/apps/{app}", "GET /v1/apps/{app}/progress", "GET /v1/apps/{app}/explain", "GET /v1/workers", "GET /v1/logs", "GET /v1/audit", "PUT /v1/{app}",
 	}
