@@ -25,7 +25,8 @@ func servers() []operation {
 		{name: "start-server", often: 6, on: func(s *state) []string { return s.are(down) }, do: func(w *world, on string, _ *lab.Node) error { w.nodes[on].Restart(); return nil },
 			then: func(s *state, on string) { s.servers[on] = up }, limit: returning},
 		{name: "drain", often: 2, on: withoutHome, do: drained, then: same, costs: entered, away: true, limit: returning},
-		{name: "recover", often: 3, on: last, do: recovered, then: same, costs: anything, away: true, limit: healing},
+		{name: "recover", often: 3, on: last, do: recovered, then: func(s *state, _ string) { s.helped = false },
+			costs: anything, away: true, limit: healing},
 		{name: "leave", often: 1, on: spare, do: left, then: func(s *state, on string) { s.servers[on] = out }, costs: entered, away: true, limit: returning},
 		{name: "join", often: 2, on: outside, do: joined(byKey), then: func(s *state, on string) { s.servers[on] = up }, limit: returning},
 		{name: "join-by-token", often: 2, on: outside, do: joined(byToken), then: func(s *state, on string) { s.servers[on] = up }, limit: returning},
@@ -118,7 +119,7 @@ func byToken(by *lab.Node) (string, error) {
 
 // last are the servers that can go on alone: the others are two, so that without them there is no majority.
 func last(s *state) []string {
-	if len(s.are(down)) > 0 || len(s.up()) != 3 || s.helped { // the temporary one may have the longest log
+	if len(s.are(down)) > 0 || len(s.up()) != 3 {
 		return nil
 	}
 	return s.up()
@@ -127,6 +128,9 @@ func last(s *state) []string {
 // recovered has the two other servers gone with their disks, the last one go on without them, and new ones come in their places.
 func recovered(w *world, on string, _ *lab.Node) error {
 	n := w.nodes[on]
+	if w.now.helped { // it may have the longest log, and would then be the one to go on
+		w.nodes[temporary].Kill()
+	}
 	var gone []string
 	for _, name := range w.now.up() {
 		if name != on {
