@@ -77,7 +77,7 @@ func (r *roster) heed(from origin, now time.Time) bool {
 	known, ok := r.notices[from.name]
 	e := r.entries[from.name]
 	// A notice of the process we know always counts; of others the later start, as far as clocks can tell.
-	current := e != nil && originOf(e.member) == from
+	current := r.knows(from)
 	if ok && known.from == from || !current && (ok && known.from.started >= from.started || e != nil && originOf(e.member).started > from.started) {
 		return false
 	}

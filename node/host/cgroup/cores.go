@@ -15,11 +15,7 @@ import (
 // UsableCores is how many workers fit this node at one per core: the cores of its affinity mask, cut to its cgroup's CPU quota, at least
 // one. root is "/" outside tests. (runtime.NumCPU knows the mask, GOMAXPROCS the quota too, but never less than 2.)
 func UsableCores(root string) int {
-	n := affinity()
-	if q := quota(root); q > 0 {
-		n = min(n, int(math.Ceil(q)))
-	}
-	return max(n, 1)
+	return max(int(math.Ceil(ExactCores(root))), 1)
 }
 
 // ExactCores is UsableCores with the fraction of a quota.

@@ -30,7 +30,6 @@ type Server struct {
 
 // host is a server that takes workers, in cores.
 type host struct {
-	name        string
 	temporary   bool
 	cores, kept float64               // kept is the use that no other server can take
 	rules       map[string]api.Demand // its keys are the rules of restricted apps that it fits
@@ -62,7 +61,7 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 			continue
 		}
 		c.Used, c.Cores = c.Used+use.Fixed+use.Node, c.Cores+s.Usage.Cores
-		hosts = append(hosts, host{s.Name, s.Temporary, s.Usage.Cores, use.Fixed + use.Node + use.Others, use.Restricted})
+		hosts = append(hosts, host{s.Temporary, s.Usage.Cores, use.Fixed + use.Node + use.Others, use.Restricted})
 		if s.Usage.Cores > largest {
 			c.Largest, largest = s.Name, s.Usage.Cores
 		}
