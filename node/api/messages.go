@@ -46,7 +46,7 @@ type MemberStatus struct {
 
 // MayRun reports whether an app's rules allow it workers on the server.
 func (m MemberStatus) MayRun(app spec.App) bool {
-	return app.Placement.Allows(m.Node, m.Zone, m.Tags) && !(m.Temporary && app.NeedsPermanentServer())
+	return spec.Server{Name: m.Node, Zone: m.Zone, Tags: m.Tags, Temporary: m.Temporary}.MayRun(app)
 }
 
 // Standing is what a server is to the others.

@@ -39,7 +39,7 @@ func (v *View) IsVoter() bool {
 
 // MayRun reports whether an app may have workers on a member.
 func MayRun(app spec.App, m mesh.Member) bool {
-	return app.Placement.Allows(m.Name, m.Zone, m.Tags) && !(m.IsTemporary() && app.NeedsPermanentServer())
+	return spec.Server{Name: m.Name, Zone: m.Zone, Tags: m.Tags, Temporary: m.IsTemporary()}.MayRun(app)
 }
 
 // CompareKeepers orders servers for duties that a few have for all: permanent ones first, then by name.

@@ -63,9 +63,8 @@ func (m *Marks) resetRequested() {
 // alone even while the program is down: the program could not start again, and the node would connect to itself.
 // unsure means that the answer can change when the program starts.
 func (b base) heldByProgram(app spec.App, addr string) (held, unsure bool) {
-	s := b.o.Settings
-	if app.Service.Connect == "" || !app.Placement.Allows(b.cluster.Node, s.Zone, s.Tags) ||
-		b.cluster.IsTemporary() && app.NeedsPermanentServer() {
+	self := spec.Server{Name: b.cluster.Node, Zone: b.o.Settings.Zone, Tags: b.o.Settings.Tags, Temporary: b.cluster.IsTemporary()}
+	if app.Service.Connect == "" || !self.MayRun(app) {
 		return false, false
 	}
 	own := []string{b.cluster.Node}

@@ -50,6 +50,18 @@ func (p Placement) Allows(node, zone string, tags map[string]string) bool {
 // NeedsPermanentServer reports whether an app stays off temporary servers: it has a fixed number of workers, or one of them is a primary.
 func (a App) NeedsPermanentServer() bool { return a.Placement.Total > 0 || a.Service.Serves != "" }
 
+// Server is what decides whether a server may run an app.
+type Server struct {
+	Name, Zone string
+	Tags       map[string]string
+	Temporary  bool
+}
+
+// MayRun reports whether an app's rules allow it workers on the server.
+func (s Server) MayRun(app App) bool {
+	return app.Placement.Allows(s.Name, s.Zone, s.Tags) && !(s.Temporary && app.NeedsPermanentServer())
+}
+
 func (p Placement) validate() error {
 	problems := []error{validateRange("placement.total", float64(p.Total), MaxWorkers)}
 	if p.Pinned && p.Total == 0 {
