@@ -35,6 +35,8 @@ type PickInfo struct {
 	Patient bool
 	// Early tells that this node has begun a moment ago and may not have heard of all peers yet.
 	Early bool
+	// Side is the release that the client is to stay with while one is on trial. With AnySide it is drawn.
+	Side Side
 }
 
 // PickResult is a claimed target. The holder calls Taken when the target took the connection over, and Done exactly once when

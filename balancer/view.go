@@ -17,8 +17,8 @@ type view struct {
 	rank   rank         // that one's
 	median time.Duration
 	hop    time.Duration
-	meant  release // which release the connection is for
-	door   int     // open connections that came in here and are served here
+	meant  Side // which release the connection is for
+	door   int  // open connections that came in here and are served here
 	look   *Decision
 	signs
 	scratch

@@ -22,7 +22,7 @@ func (n *Node) collect() error {
 	if err := n.tele.CollectCapacity(func() *telemetry.CapacityFigures { return readCapacityFigures(n) }); err != nil {
 		return err
 	}
-	for _, m := range slices.Concat(n.plane.Counts(), []telemetry.Count{
+	for _, m := range slices.Concat(n.plane.Counts(), n.workers.Assets.Counts(), []telemetry.Count{
 		telemetry.Total("history_unkept_total", "Requests that are in no history, because more than 128 apps have had some.",
 			func() float64 { return float64(n.insights.Monitor.Unkept()) }),
 		telemetry.Total("events_dropped_total", "Events that have given way to newer ones.",

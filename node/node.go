@@ -33,6 +33,7 @@ import (
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/telemetry"
 	"meshnode/node/workers"
+	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
 	"meshnode/node/workers/tasks"
 	"meshnode/store/spec"
@@ -80,8 +81,9 @@ type entrance struct {
 // extraRoutes are the operations of the parts that the node needs for nothing else.
 type extraRoutes struct{ operators, peers []api.Route }
 
-func newExtraRoutes(board *primaries.Board, runner *tasks.Runner) extraRoutes {
-	return extraRoutes{operators: runner.Routes(), peers: slices.Concat(board.PeerRoutes(), runner.PeerRoutes())}
+func newExtraRoutes(board *primaries.Board, runner *tasks.Runner, kept *assets.Keeper) extraRoutes {
+	return extraRoutes{operators: slices.Concat(runner.Routes(), kept.Routes()),
+		peers: slices.Concat(board.PeerRoutes(), runner.PeerRoutes(), kept.PeerRoutes())}
 }
 
 // reporting is what keepReporting goes by.
@@ -256,13 +258,15 @@ func (n *Node) openPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: delivery.NewChunkReader(files),
+		Running: func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
 	n.closeLater("shared files", files.Close)
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
 		Changed: n.reportSoon, OnExit: n.insights.AddExit, OnStandby: n.insights.AddStandby,
 		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
-		Located: files.Located, Files: files, Primaries: board,
+		Deployed: dataplane.Deployed{Located: files.Located, Assets: kept}, Files: files, Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified,
 			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
 	if err != nil {
@@ -274,7 +278,8 @@ func (n *Node) openPlane(ctx context.Context) error {
 	n.closeLater(partShared, plane.CloseShared)
 	n.closeLater(partWorkers, n.endWorkers)
 	n.sampler = load.NewSampler("/proc", plane.Supervisor.PIDs)
-	n.workers = workers.New(workers.Options{Settings: n.s, Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Plane: plane, Files: files, Secrets: n.joiner.Keys.Secrets, Renew: n.leader.Renew, Logger: n.log})
+	n.workers = workers.New(workers.Options{Settings: n.s, Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Plane: plane,
+		Files: files, Assets: kept, Secrets: n.joiner.Keys.Secrets, Renew: n.leader.Renew, Logger: n.log})
 	n.workers.NoteFormerRun(n.o.Keeper)
 	if plane.Inherits() {
 		n.workers.ResumeStatic()
@@ -285,7 +290,8 @@ func (n *Node) openPlane(ctx context.Context) error {
 	n.closeLater("audit log", n.control.Close)
 	runner := newTaskRunner(n)
 	n.life.wg.Go(func() { runner.Run(ctx) })
-	n.life.routes = newExtraRoutes(board, runner)
+	n.life.wg.Go(func() { kept.Run(ctx) })
+	n.life.routes = newExtraRoutes(board, runner, kept)
 	return nil
 }
 
@@ -307,6 +313,7 @@ func (n *Node) openDelivery() (*delivery.Delivery, error) {
 	return delivery.Open(delivery.Options{Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Logger: n.log,
 		Config:  n.cluster.State,
 		Sources: func() []bundle.Name { return tasks.ListSources(n.dir.Dir) },
+		Assets:  func() (bundles, chunks []bundle.Name) { return n.workers.Assets.ListNeeded() },
 		Given:   func(app spec.App) int { return n.workers.Given(app) },
 		Holds:   func(app spec.App) bool { return n.workers.Holds(app) },
 		Running: func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }})

@@ -26,7 +26,7 @@ func TestEveryOperationIsAnswered(t *testing.T) {
 			Folder: &join.Folder{Dir: t.TempDir()}}),
 		workers: &workers.Workers{Files: &delivery.Delivery{}}}
 	defer n.control.Close()
-	n.life.routes = newExtraRoutes(nil, nil)
+	n.life.routes = newExtraRoutes(nil, nil, nil)
 	var got string
 	for _, routes := range [][]api.Route{operatorRoutes(n), peerRoutes(n)} {
 		var lines []string

@@ -67,7 +67,7 @@ func changed() Change { return Change{App: "api", Index: 7, Release: 3} }
 func (f *fake) operators() []Route {
 	return []Route{
 		OpExec.By(acceptEcho), by(f, OpBuilder, Builder{}), OpBuild.By(nil),
-		by(f, OpEvents, []Event{}), by(f, OpHistory, []Point{}),
+		by(f, OpAssets, AssetReport{}), by(f, OpEvents, []Event{}), by(f, OpHistory, []Point{}),
 		by(f, OpStatus, f.status), by(f, OpApps, Apps{}), by(f, OpData, []Warning{}), by(f, OpWorkers, f.workers), by(f, OpDescribe, f.description), by(f, OpProgress, f.progress), by(f, OpExplain, Explanation{App: "api"}),
 		by(f, OpReleases, []Release{{Release: 3, State: ReleaseServing}}), OpLogs.By(f.logs), by(f, OpStart, changed()), by(f, OpReload, changed()), by(f, OpScale, changed()),
 		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
@@ -96,6 +96,7 @@ func (f *fake) peers() []Route {
 		by(f, OpLocalEvents, []Event{}), by(f, OpCopyEvents, None{}), by(f, OpLocalHistory, []LocalStep{}), by(f, OpInspect, Evidence{}),
 		OpLocalExec.By(acceptEcho), by(f, OpEcho, Echo{}), by(f, OpClaimPrimary, []PrimaryClaim{}),
 		by(f, OpLocalLook, Look{Node: "a"}), by(f, OpChunks, Blob("\x00\xff")), by(f, OpLackedChunks, ChunkNames{}),
+		by(f, OpAssetLedgers, AssetLedgers{}),
 	}
 }
 

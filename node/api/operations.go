@@ -41,6 +41,7 @@ var (
 	// OpProgress never calls a change done on a node that has not applied the index of the asked one. An app that does not exist any more
 	// is done where none of its workers is left.
 	OpProgress = Operation[ProgressQuery, Progress]{"GET /v1/apps/{app}/progress", RoleViewer, ""}
+	OpAssets   = Operation[None, AssetReport]{"GET /v1/apps/{app}/assets", RoleViewer, ""}
 	OpReleases = Operation[None, []Release]{"GET /v1/apps/{app}/releases", RoleViewer, ""}
 	OpExplain  = Operation[ExplainQuery, Explanation]{"GET /v1/apps/{app}/explain", RoleViewer, ""}
 	OpData     = Operation[None, []Warning]{"GET /v1/apps/{app}/data", RoleViewer, ""}
@@ -135,6 +136,7 @@ var (
 	OpCopyAudit       = Operation[AuditEntry, None]{"POST /peer/v1/audit", rolePeer, ""}
 	OpChunks          = Operation[ChunkNames, Blob]{"POST /peer/v1/chunks", rolePeer, ""}
 	OpLackedChunks    = Operation[ChunkNames, ChunkNames]{"POST /peer/v1/chunks/missing", rolePeer, ""}
+	OpAssetLedgers    = Operation[[]string, AssetLedgers]{"POST /peer/v1/assets", rolePeer, ""}
 	OpLocalLook       = Operation[LookRequest, Look]{"POST /peer/v1/look", rolePeer, ""}
 	OpLocalData       = Operation[DataRequest, []Check]{"POST /peer/v1/data", rolePeer, ""}
 	OpLocalExplain    = Operation[ExplainQuery, Explanation]{"GET /peer/v1/apps/{app}/explain", rolePeer, ""}

@@ -171,8 +171,8 @@ const touchAfter = fresh / 6
 
 // Collect removes the chunks that none of the bundles has, and returns how many bytes of the disk that gave back. It removes nothing where one of the bundles cannot
 // be read, for its chunks are not known then.
-func (d *Depot) Collect(bundles []Name) (freed int64, err error) {
-	needed, err := d.paths(bundles)
+func (d *Depot) Collect(bundles []Name, keptChunks ...Name) (freed int64, err error) {
+	needed, err := d.paths(bundles, keptChunks...)
 	if err != nil {
 		return 0, err
 	}
@@ -191,12 +191,12 @@ func (d *Depot) Collect(bundles []Name) (freed int64, err error) {
 }
 
 // Discard removes the chunks of the dropped bundles that no kept bundle has, however new they are.
-func (d *Depot) Discard(dropped, kept []Name) error {
+func (d *Depot) Discard(dropped, kept []Name, keptChunks ...Name) error {
 	unwanted, err := d.paths(dropped)
 	if err != nil || len(unwanted) == 0 {
 		return err
 	}
-	needed, err := d.paths(kept)
+	needed, err := d.paths(kept, keptChunks...)
 	if err != nil {
 		return err
 	}
@@ -208,9 +208,12 @@ func (d *Depot) Discard(dropped, kept []Name) error {
 	return nil
 }
 
-// paths returns the files of all chunks of the bundles.
-func (d *Depot) paths(bundles []Name) (map[string]bool, error) {
+// paths returns the files of all chunks of the bundles, and of further chunks.
+func (d *Depot) paths(bundles []Name, chunks ...Name) (map[string]bool, error) {
 	out := make(map[string]bool)
+	for _, n := range chunks {
+		out[d.path(n)] = true
+	}
 	for _, b := range bundles {
 		r, x, err := d.Open(b)
 		out[d.path(b)] = true

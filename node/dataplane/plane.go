@@ -22,6 +22,7 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/config"
 	"meshnode/node/dataplane/carried"
+	"meshnode/node/dataplane/files"
 	"meshnode/node/dataplane/primaries"
 	"meshnode/node/host/procfs"
 	"meshnode/node/supervisor"
@@ -43,9 +44,8 @@ type Options struct {
 	// OnStandby is supervisor.ServiceHooks.OnStandby.
 	OnStandby func(w supervisor.Worker, reason string)
 	// Vacant reports whether no worker of any server listens on a key of an app; false as well where that cannot be told.
-	Vacant func(ctx context.Context, app, key string) bool
-	// Located is a text of an app with the paths of its files on this server.
-	Located func(app spec.App, text string) string
+	Vacant   func(ctx context.Context, app, key string) bool
+	Deployed Deployed
 	// Files hands shared paths from worker to worker.
 	Files supervisor.FileKeeper
 	// Primaries tells the instances of a service about those on other servers.
@@ -56,6 +56,14 @@ type Options struct {
 	Cookies func() [][]byte
 	Logger  hclog.Logger
 	Metrics *metrics.Metrics
+}
+
+// Deployed leads to the files of deployed apps.
+type Deployed struct {
+	// Located is a text of an app with the paths of its files on this server.
+	Located func(app spec.App, text string) string
+	// Assets are the files of other releases that open pages may ask for; nil = there are none.
+	Assets files.Assets
 }
 
 // base is what all parts of the data plane work with.

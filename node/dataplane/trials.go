@@ -1,10 +1,14 @@
 package dataplane
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"maps"
 	"sync"
 	"sync/atomic"
 
+	"meshnode/balancer/proxy/web"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -13,7 +17,13 @@ import (
 type trials struct {
 	mu sync.Mutex // guards byApp and the answers of each trial
 	// byApp has an entry for each site, so that a rollout can begin without a new table of sites. It is nil outside a rollout.
-	byApp map[string]*atomic.Pointer[trial]
+	byApp map[string]*siteTrial
+}
+
+// siteTrial is what the requests of a site read of its rollout.
+type siteTrial struct {
+	current atomic.Pointer[trial]
+	canary  atomic.Pointer[web.Canary]
 }
 
 // trial is what was answered since a release came.
@@ -23,13 +33,15 @@ type trial struct {
 }
 
 // follow begins or ends the trial of a site.
-func (t *trials) follow(app spec.App) {
+func (t *trials) follow(c *spec.Cluster, app spec.App) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	current := t.byApp[app.Name]
-	if current == nil {
+	site := t.byApp[app.Name]
+	if site == nil {
 		return
 	}
+	site.canary.Store(canaryOf(c, app))
+	current := &site.current
 	switch now := current.Load(); {
 	case !app.Rollout.Open():
 		current.Store(nil)
@@ -38,25 +50,45 @@ func (t *trials) follow(app spec.App) {
 	}
 }
 
+func hasCanary(r spec.Rollout) bool { return r.Open() && r.Hold+r.Share > 0 }
+
+// canaryOf returns an app's canary, or nil. The apps of a deployment share the cookie, so a page and its API are of one release.
+func canaryOf(c *spec.Cluster, app spec.App) *web.Canary {
+	if !hasCanary(app.Rollout) {
+		return nil
+	}
+	owner, id := app.Name, fmt.Sprint(app.Created, "/", app.Release)
+	if d, ok := c.Deploying(app.Name); ok {
+		owner, id = cmp.Or(d.Project, owner), fmt.Sprint(d.ID)
+	}
+	sum := sha256.Sum256([]byte(owner))
+	return &web.Canary{ID: id, Cookie: fmt.Sprintf("meshnode-canary-%x", sum[:4]), Share: app.Rollout.Share, Nodes: app.Rollout.Nodes}
+}
+
+// of returns the entry of a site, which it adds if necessary.
+func (t *trials) of(name string) *siteTrial {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byApp == nil {
+		t.byApp = make(map[string]*siteTrial)
+	}
+	if t.byApp[name] == nil {
+		t.byApp[name] = new(siteTrial)
+	}
+	return t.byApp[name]
+}
+
 // keep forgets all other apps.
 func (t *trials) keep(sites map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.byApp, func(name string, _ *atomic.Pointer[trial]) bool { return !sites[name] })
+	maps.DeleteFunc(t.byApp, func(name string, _ *siteTrial) bool { return !sites[name] })
 }
 
 // judge returns the function that is told each answer of a site's workers.
 func (q *requests) judge(name string) func(worker string, status int) {
 	t := &q.sites.trials
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byApp == nil {
-		t.byApp = make(map[string]*atomic.Pointer[trial])
-	}
-	if t.byApp[name] == nil {
-		t.byApp[name] = new(atomic.Pointer[trial])
-	}
-	current := t.byApp[name]
+	current := &t.of(name).current
 	return func(worker string, status int) {
 		now := current.Load()
 		if now == nil {
@@ -82,8 +114,8 @@ func (p *Plane) Answers() map[string]map[uint64]api.Answers {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make(map[string]map[uint64]api.Answers)
-	for name, current := range t.byApp {
-		if now := current.Load(); now != nil {
+	for name, site := range t.byApp {
+		if now := site.current.Load(); now != nil {
 			out[name] = maps.Clone(now.answers)
 		}
 	}

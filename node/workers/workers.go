@@ -11,6 +11,7 @@ import (
 	"meshnode/node/config"
 	"meshnode/node/dataplane"
 	"meshnode/node/reconcile"
+	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 )
@@ -22,7 +23,8 @@ type Options struct {
 	Cores    int    // Cores of this server that the workers may use (count).
 	Cluster  *cluster.View
 	Plane    *dataplane.Plane
-	Files    *delivery.Delivery                // Files are those of what is deployed.
+	Files    *delivery.Delivery // Files are those of what is deployed.
+	Assets   *assets.Keeper
 	Secrets  func(spec.App) ([]string, error)  // Secrets are an app's secret variables as a worker gets them, "NAME=value".
 	Renew    func(node string) (uint64, error) // Renew is how this server asks itself for a lease, where it leads.
 	Logger   hclog.Logger
@@ -32,6 +34,8 @@ type Options struct {
 type Workers struct {
 	// Files are those of what is deployed, which workers run on.
 	Files *delivery.Delivery
+	// Assets are the files of other releases that open pages ask for.
+	Assets *assets.Keeper
 
 	o       Options
 	cluster *cluster.View
@@ -52,7 +56,7 @@ func New(o Options) *Workers {
 	if o.Cluster.IsTemporary() {
 		steps.folder = filepath.Join(o.Folder, "steps", o.Cluster.ID)
 	}
-	return &Workers{Files: o.Files, o: o, cluster: o.Cluster, plane: o.Plane, log: o.Logger, ended: make(endedRuns),
+	return &Workers{Files: o.Files, Assets: o.Assets, o: o, cluster: o.Cluster, plane: o.Plane, log: o.Logger, ended: make(endedRuns),
 		steps: steps}
 }
 

@@ -77,6 +77,8 @@ type Web struct {
 	Redirects []Redirect `json:"redirects,omitempty"`
 	// OwnPortClosed opens the app's own TCP addresses on the loopback only, so that other machines come by its site.
 	OwnPortClosed bool `json:"own_port_closed,omitempty"`
+	// Assets are the files that open pages can still load after a deploy.
+	Assets Assets `json:"assets,omitzero"`
 	// Edge is what else a proxy in front would do.
 	Edge
 }
@@ -84,7 +86,7 @@ type Web struct {
 // IsZero reports whether nothing was asked for.
 func (w Web) IsZero() bool {
 	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 && !w.Ruled() && w.Edge == Edge{} &&
-		!w.OwnPortClosed
+		!w.OwnPortClosed && w.Assets.IsZero()
 }
 
 // Ruled reports whether there are Rules, Locations or Redirects, or Paths that are more than whole segments.
@@ -120,7 +122,7 @@ func Wildcard(host string) string {
 
 func (w Web) clone() Web {
 	w.Hosts, w.Paths, w.Redirects = slices.Clone(w.Hosts), slices.Clone(w.Paths), slices.Clone(w.Redirects)
-	w.Rules, w.Locations = w.Rules.clone(), maps.Clone(w.Locations)
+	w.Rules, w.Locations, w.Assets.Folders = w.Rules.clone(), maps.Clone(w.Locations), maps.Clone(w.Assets.Folders)
 	for p, l := range w.Locations {
 		w.Locations[p] = l.clone()
 	}
@@ -131,6 +133,9 @@ func (w Web) clone() Web {
 func (w Web) Moved(move func(path string) string) Web {
 	w = w.clone()
 	w.Root, w.MaintenancePage = move(w.Root), move(w.MaintenancePage)
+	for prefix, dir := range w.Assets.Folders {
+		w.Assets.Folders[prefix] = move(dir)
+	}
 	for _, pages := range w.Pages() {
 		for status, path := range pages {
 			pages[status] = move(path)
@@ -204,7 +209,7 @@ func (w Web) validate() error {
 		}
 		problems = append(problems, fmt.Errorf("web: %s means nothing here: %s", asked, why))
 	}
-	return errors.Join(append(problems, w.Edge.validate(w), w.Rules.validate("web."), w.validateParts())...)
+	return errors.Join(append(problems, w.Edge.validate(w), w.Rules.validate("web."), w.validateParts(), w.Assets.validate())...)
 }
 
 // OfRequests are the keys that are set and that mean something only where requests are read.
@@ -214,7 +219,7 @@ func (w Web) OfRequests() (out []string) {
 		set  bool
 	}{{"hosts", len(w.Hosts) > 0 && w.TLS != TLSPassthrough}, {"paths", len(w.Paths) > 0}, {"root", w.Root != ""}, {"sticky", w.Sticky == StickyCookie}, {"max_body", w.MaxBody > 0},
 		{"access_log", w.AccessLog}, {"rate_limit", w.RateLimit != Rate{}}, {"maintenance_page", w.MaintenancePage != ""}, {"compress", w.Compress}, {"response_timeout", w.ResponseTimeout != 0},
-		{"client_ca", w.ClientCA != ""}} {
+		{"client_ca", w.ClientCA != ""}, {"assets", len(w.Assets.Folders) > 0}} {
 		if o.set {
 			out = append(out, o.name)
 		}

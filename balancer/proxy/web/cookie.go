@@ -98,6 +98,15 @@ func shared(a *http1.Answer) bool {
 	return public && !private
 }
 
+// replaceCaching takes away all that an answer tells caches, and sets Cache-Control.
+func replaceCaching(a *http1.Answer, control string) {
+	a.Fields = slices.DeleteFunc(a.Fields, func(f http1.Field) bool {
+		const suffix = "cache-control" // as in CDN-Cache-Control (RFC 9213)
+		return http1.Is(f.Name[max(len(f.Name)-len(suffix), 0):], suffix) || http1.Is(f.Name, "expires") || http1.Is(f.Name, "surrogate-control")
+	})
+	a.Fields = append(a.Fields, http1.Field{Name: []byte("Cache-Control"), Value: []byte(control)})
+}
+
 // belongs reports whether a cookie means a target.
 func (x *exchange) belongs(t balancer.Target) bool {
 	s := x.c.s
@@ -122,6 +131,8 @@ type stickiness struct {
 	cookie  string // that the client has
 	secure  bool   // the client speaks TLS
 	relayed bool   // the first server decides whether the client gets the new cookie, and with which attributes
+
+	canary *canaryVisit // nil outside a canary, and on a peer
 }
 
 func (c *client) stickinessOf(r *http1.Request, m *routing) stickiness {
@@ -165,8 +176,12 @@ func (s *stickiness) setCookie(a *http1.Answer, name, value string) {
 	if value == "" || shared(a) {
 		return
 	}
+	appendCookie(a, name, value, s.secure)
+}
+
+func appendCookie(a *http1.Answer, name, value string, secure bool) {
 	attributes := "; Path=/; HttpOnly; SameSite=Lax"
-	if s.secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
+	if secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
 		attributes = "; Path=/; HttpOnly; Secure; SameSite=None"
 	}
 	a.Fields = append(a.Fields, http1.Field{Name: []byte("Set-Cookie"), Value: []byte(name + "=" + value + attributes)})

@@ -7,7 +7,7 @@ type Files interface {
 	// Name distinguishes these files from all others, including the site's former release.
 	Name() string
 	// Look tells whether there is a file for a path, as it stands in a request. It does not wait for a disk.
-	Look(path string) Presence
+	Look(path []byte) Presence
 	// Find tells the same where Look is unsure. It waits for the disk, within a limit.
 	Find(path string) bool
 	// Connect connects to the server that answers with the files. It does not block.

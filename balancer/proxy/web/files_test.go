@@ -22,7 +22,7 @@ type slowFiles struct {
 
 func (f *slowFiles) Name() string { return "slow" }
 
-func (f *slowFiles) Look(string) Presence { return Unsure }
+func (f *slowFiles) Look([]byte) Presence { return Unsure }
 
 func (f *slowFiles) Find(path string) bool {
 	f.asked <- path

@@ -47,6 +47,7 @@ func (x *exchange) describe(r *http1.Request, m *routing) {
 		x.about.local = c.localAddress(r)
 	}
 	if !fromPeer {
+		x.about.sticky.canary = startCanaryVisit(c.s, r, m)
 		x.about.encoding.gzip = m.site.Compress && r.Minor > 0 && takesGzip(r)
 		x.about.encoding.weakTags = x.about.encoding.gzip && bytes.Contains(field(&r.Head, "if-none-match"), []byte(`W/"`))
 		if x.record.begun = c.s.now(); m.site.Log != nil {

@@ -51,7 +51,7 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 		strip(r, m.path, rules.Strip)
 	}
 	if m.site.Files != nil && m.port == 0 && readsFile(r) && !m.sources.noFiles {
-		m.file = m.site.Files.Look(string(r.Path))
+		m.file = m.site.Files.Look(r.Path)
 	}
 	return m, nil
 }

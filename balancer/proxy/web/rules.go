@@ -315,6 +315,8 @@ func relocated(x *exchange, a *http1.Answer) {
 
 // answered changes the head of an answer, whose body b begins, and returns that. An error of a file server of ours gets the site's page for it.
 func (r *Rules) answered(up *upstream, a *http1.Answer, b []byte) []byte {
+	// Our file servers say no-store for a missing script. The headers of its location are meant for the script.
+	uncached := (r.Own || up.t.Kind == kindFiles) && string(field(&a.Head, "cache-control")) == "no-store"
 	if r.Own && a.Status >= 400 && r.Page != nil {
 		if page := r.Page(a.Status); page != nil {
 			b = instead(up, a, b, page)
@@ -322,6 +324,9 @@ func (r *Rules) answered(up *upstream, a *http1.Answer, b []byte) []byte {
 	}
 	if c := r.changes(a.Status); c != nil {
 		a.Fields = c.apply(a.Fields)
+	}
+	if uncached {
+		replaceCaching(a, "no-store")
 	}
 	return b
 }

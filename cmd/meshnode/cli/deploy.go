@@ -142,6 +142,9 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		err = f.propose(ctx, c, client, req,
 			change{done: running, same: "it runs on these files already; for new processes: meshnode reload",
 				before: p.Have, do: putEach(req.Apps, p.Have, api.StartRequest{Canary: req.Canary, Share: req.Share})})
+		if err == nil && !f.detach {
+			sayKeptAssets(ctx, c, client, p, req.Apps)
+		}
 		if err != nil && p.LacksModules() {
 			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'; "+
 				"to have a server install them: -build-on server",

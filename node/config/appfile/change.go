@@ -140,6 +140,9 @@ func (f *Flags) forget() {
 	if f.Says("root") {
 		a.Web.Root = ""
 	}
+	if f.Says("assets") {
+		a.Web.Assets.Folders = nil
+	}
 	if f.Says("time") && !f.time {
 		a.Logs.DateFormat = ""
 	}

@@ -339,7 +339,7 @@ func (c *choices) site(dir string) (dropped []string, err error) {
 	if w.MaintenancePage != "" {
 		w.MaintenancePage = c.path(dir, w.MaintenancePage)
 	}
-	if err := c.files(w, dir); err != nil {
+	if err := errors.Join(c.files(w, dir), resolveAssetFolders(c, dir)); err != nil {
 		return nil, err
 	}
 	if c.run.clientCA != "" {

@@ -42,6 +42,7 @@ type typed struct {
 type run struct {
 	script, cwd, interpreter string
 	root                     string // folder with files of a site
+	assets                   []assetFolder
 	serves                   bool   // files are all that the app has: a server of ours has them
 	single                   bool   // its paths without a file get the home page
 	clientCA                 string // file with the authorities of clients

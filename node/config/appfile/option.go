@@ -41,7 +41,7 @@ func table(c *choices) []Option {
 	return slices.Concat(processOptions(c), variableOptions(c), workerOptions(c), restartOptions(c), stopOptions(c), logOptions(c), clientOptions(c), webOptions(c), siteRules(c), ownOptions(c), []Option{
 		group("rollout", rolloutOptions(c)), group("health", healthOptions(c)), group("balance", balanceOptions(c)), group("limits", limitOptions(c)),
 		group("log_rotate", rotateOptions(c)),
-	}, placeOptions(c), serviceOptions(c), deployOptions(c))
+	}, placeOptions(c), serviceOptions(c), deployOptions(c), assetOptions(c))
 }
 
 // Options returns every option of an app, in the order of the manual. A key in a group stands behind the group's name and a dot.

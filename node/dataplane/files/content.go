@@ -96,7 +96,7 @@ func (f file) head(h http.Header, has content) {
 	if kind := typeOf(f.name, has); kind != "" {
 		h.Set("Content-Type", kind)
 	}
-	if strings.HasPrefix(h.Get("Content-Type"), "text/html") { // it names scripts that the next release does not have
+	if strings.HasPrefix(h.Get("Content-Type"), "text/html") && h.Get("Cache-Control") == "" { // the next release names other scripts
 		h.Set("Cache-Control", "no-cache")
 	}
 }

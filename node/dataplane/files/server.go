@@ -2,7 +2,9 @@ package files
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -24,10 +26,17 @@ type Server struct {
 	wait  sync.WaitGroup
 }
 
-// rooted is a connection to the files of one folder.
+// Source is what the files of one site come from. The folder is asked first.
+type Source struct {
+	App    string
+	Folder *Folder // nil if the site has no root
+	Assets Assets  // nil if there are none
+}
+
+// rooted is a connection to the files of one site.
 type rooted struct {
 	net.Conn
-	folder *Folder
+	source Source
 }
 
 type folderKey struct{}
@@ -37,14 +46,14 @@ func New() *Server {
 	s := &Server{conns: make(chan net.Conn), done: make(chan struct{})}
 	s.srv = http.Server{Handler: http.HandlerFunc(serve), IdleTimeout: idleLimit, ReadHeaderTimeout: idleLimit,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, folderKey{}, c.(rooted).folder)
+			return context.WithValue(ctx, folderKey{}, c.(rooted).source)
 		}}
 	s.wait.Go(func() { _ = s.srv.Serve(pairs{s}) }) // ends with Close
 	return s
 }
 
-// Connect returns a socket at whose other end the files of a folder are served. It does not block for long.
-func (s *Server) Connect(folder *Folder) (fd int, err error) {
+// Connect returns a socket at whose other end the files of a site are served. It does not block for long.
+func (s *Server) Connect(source Source) (fd int, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, fmt.Errorf("connect to the files of a site: %w", err)
@@ -54,7 +63,7 @@ func (s *Server) Connect(folder *Folder) (fd int, err error) {
 	f.Close()
 	if err == nil {
 		select {
-		case s.conns <- rooted{c, folder}:
+		case s.conns <- rooted{c, source}:
 			return fds[0], nil
 		case <-s.done:
 			c.Close()
@@ -95,12 +104,18 @@ func (s *Server) Close() error {
 }
 
 func serve(w http.ResponseWriter, r *http.Request) {
-	d, _ := r.Context().Value(folderKey{}).(*Folder)
-	f, err := d.open(r.URL.Path)
-	if err != nil {
-		refuse(w, r, err)
+	s, _ := r.Context().Value(folderKey{}).(Source)
+	if s.Folder == nil {
+		serveAsset(w, r, s)
 		return
 	}
-	defer f.Close()
-	f.answer(w, r)
+	switch f, err := s.Folder.open(r.URL.Path); {
+	case err == nil:
+		defer f.Close()
+		f.answer(w, r)
+	case s.Assets != nil && errors.Is(err, fs.ErrNotExist) && !f.content.private:
+		serveAsset(w, r, s)
+	default:
+		refuse(w, r, err)
+	}
 }

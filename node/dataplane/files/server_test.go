@@ -31,7 +31,7 @@ func TestFiles(t *testing.T) {
 	folder := NewFolder(root, nil)
 	s := New()
 	defer s.Close()
-	fd, err := s.Connect(folder)
+	fd, err := s.Connect(Source{Folder: folder})
 	if err != nil {
 		t.Fatal(err)
 	}

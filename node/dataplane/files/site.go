@@ -106,7 +106,11 @@ func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.list(w, r, clean)
 		return
 	}
-	if err != nil && s.Single {
+	isCode := err != nil && asksForPageCode(r)
+	if isCode { // a cache would keep the error, or the home page, under the name of a script
+		w.Header().Set("Cache-Control", "no-store")
+	}
+	if err != nil && s.Single && (!isCode || acceptsHTML(r)) {
 		f, err = d.open(path.Join("/", filepath.ToSlash(cmp.Or(s.Home, index))))
 		f.index = false // it stands for the path that was asked for
 	}

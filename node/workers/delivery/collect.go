@@ -39,12 +39,20 @@ func (d *collector) collect(c *spec.Cluster) {
 	}
 	d.clearLedgers()
 	d.left.clearLeft()
-	freed, err := d.depot.Collect(bundles)
+	whole, chunks := d.listAssets()
+	freed, err := d.depot.Collect(append(bundles, whole...), chunks...)
 	if err != nil {
 		d.log.Warn("files that nobody needs are not removed", "err", err)
 	} else if freed > 0 {
 		d.log.Info("the files of former releases are removed")
 	}
+}
+
+func (d *collector) listAssets() (bundles, chunks []bundle.Name) {
+	if d.o.Assets == nil {
+		return nil, nil
+	}
+	return d.o.Assets()
 }
 
 // needed are the folders of releases that run here or are gone back to at once, and all bundles that are kept.

@@ -36,6 +36,8 @@ type Options struct {
 	Config func() *spec.Cluster
 	// Sources are the bundles that this server has last built from. They are kept, so that a deploy sends only changes. It may be nil.
 	Sources func() []bundle.Name
+	// Assets are the whole bundles and the single chunks that open pages still need. It may be nil.
+	Assets func() (bundles, chunks []bundle.Name)
 }
 
 // Delivery has the files of what is deployed.

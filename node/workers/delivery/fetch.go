@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -30,43 +29,34 @@ const (
 
 // fetch gets what is missing of a bundle: its root, then its index, then the contents.
 func (p *parcel) fetch(ctx context.Context, name bundle.Name) (bundle.Root, error) {
-	for {
-		root, index, err := p.d.depot.Open(name)
-		var missing *bundle.MissingError
-		if errors.As(err, &missing) {
-			if err := p.d.get(ctx, missing.Names, nil); err != nil {
-				return root, err
-			}
-			continue
-		}
-		if err != nil {
-			return root, err
-		}
-		sizes, total := make(map[bundle.Name]int64), int64(0)
-		for _, piece := range index.Data {
-			if sizes[piece.Name] == 0 {
-				sizes[piece.Name] = int64(piece.Size)
-				total += int64(piece.Size)
-			}
-		}
-		names := p.d.depot.Missing(index.Names())
-		left := int64(0)
-		for _, n := range names {
-			left += sizes[n]
-		}
-		p.set(func(s *api.Delivery) { s.Done, s.Total = total-left, total })
-		if len(names) == 0 {
-			return root, nil
-		}
-		room := left
-		if !p.packed {
-			room += root.Bytes
-		}
-		if err := p.d.collector.makeRoom(p.dir, room); err != nil {
-			return root, err
-		}
-		return root, p.d.get(ctx, names, func(n bundle.Name) { p.set(func(s *api.Delivery) { s.Done += sizes[n] }) })
+	root, index, err := ChunkReader{p.d}.Open(ctx, name)
+	if err != nil {
+		return root, err
 	}
+	sizes, total := make(map[bundle.Name]int64), int64(0)
+	for _, piece := range index.Data {
+		if sizes[piece.Name] == 0 {
+			sizes[piece.Name] = int64(piece.Size)
+			total += int64(piece.Size)
+		}
+	}
+	names := p.d.depot.Missing(index.Names())
+	left := int64(0)
+	for _, n := range names {
+		left += sizes[n]
+	}
+	p.set(func(s *api.Delivery) { s.Done, s.Total = total-left, total })
+	if len(names) == 0 {
+		return root, nil
+	}
+	room := left
+	if !p.packed {
+		room += root.Bytes
+	}
+	if err := p.d.collector.makeRoom(p.dir, room); err != nil {
+		return root, err
+	}
+	return root, p.d.get(ctx, names, func(n bundle.Name) { p.set(func(s *api.Delivery) { s.Done += sizes[n] }) })
 }
 
 // wanted are the chunks that are still to come. Those who ask other servers take of them.

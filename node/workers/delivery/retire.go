@@ -228,7 +228,8 @@ func (d *collector) makeRoom(dir string, bytes int64) error {
 			}
 		}
 	}
-	if err := d.depot.Discard(dropped, kept); err != nil {
+	whole, chunks := d.listAssets()
+	if err := d.depot.Discard(dropped, append(kept, whole...), chunks...); err != nil {
 		d.log.Warn("the chunks of former releases are not removed", "err", err)
 	}
 	return roomFor(dir, bytes)

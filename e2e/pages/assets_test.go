@@ -1,0 +1,195 @@
+package pages
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+)
+
+func TestOldPageKeepsItsScripts(t *testing.T) {
+	for name, keys := range map[string]string{"program": programKeys, "root": rootKeys, "static": staticKeys} {
+		t.Run(name, func(t *testing.T) {
+			s := newShop(t, 1, keys)
+			n := s.nodes[0]
+			s.build("1")
+			for _, name := range []string{"prices.pdf", "assets/prices.pdf", "assets/offer-0a1b2c3d.html", "team-20260101.jpg"} {
+				s.Write("public/"+name, "withdrawn")
+			}
+			project.ExpectText(t, s.Deploy(0, "-settle", "0"), "shop: open pages keep their files in /assets/ for 24h after a deploy")
+			s.release("2")
+			s.expectScripts(n, "1", "2")
+			for _, path := range []string{"/prices.pdf", "/assets/prices.pdf", "/assets/offer-0a1b2c3d.html", "/team-20260101.jpg",
+				scriptOf("main", "1") + ".map", "/assets/../server.js", "/server.js"} {
+				if a := s.ask(n, path); a.status != http.StatusNotFound && !strings.Contains(a.body, "<title>2") {
+					t.Errorf("%s: %+v", path, a)
+				}
+			}
+			tag := s.ask(n, scriptOf("cart", "1")).header.Get("Etag")
+			s.expectStatus(n, scriptOf("cart", "1"), http.StatusNotModified, "If-None-Match: "+tag)
+			if a := s.ask(n, scriptOf("cart", "1")+"?v=1", "Range: bytes=3-6"); a.body != "cart" {
+				t.Errorf("a range: %+v", a)
+			}
+			if a := s.ask(n, "/assets/vendor-0a1b2c3d.js"); keys == programKeys && a.header.Get("X-Worker") != "2" {
+				t.Errorf("a file of all releases was not sent by the app: %+v", a)
+			}
+		})
+	}
+}
+
+// The history of releases has ten entries, and a server has the folders of two.
+func TestEveryServerKeepsManyReleases(t *testing.T) {
+	s := newShop(t, 3, staticKeys+", rollout: { watch: 0 }")
+	away := s.nodes[2]
+	var versions []string
+	for i := range 13 {
+		versions = append(versions, fmt.Sprint(i))
+		if s.release(versions[i]); i == 1 {
+			away.Kill()
+		}
+	}
+	away.Restart()
+	s.awaitStatus(away, scriptOf("main", "12"), http.StatusOK)
+	s.nodes[1].Must("upgrade", fixture.Another(t, "meshnode-next"))
+	for _, n := range append(s.nodes, s.join(), s.join("-no-workers")) {
+		s.expectScripts(n, versions...)
+	}
+}
+
+func TestDamagedChunksAndLedgerComeFromAPeer(t *testing.T) {
+	s := newShop(t, 2, programKeys)
+	s.release("1")
+	s.release("2")
+	n := s.nodes[1]
+	s.expectScripts(n, "1")
+	damage := func(pattern string) {
+		t.Helper()
+		found, _ := filepath.Glob(filepath.Join(n.Dir, pattern))
+		for _, file := range found {
+			if err := os.WriteFile(file, []byte("damaged"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(found) == 0 {
+			t.Fatal("nothing matches", pattern)
+		}
+	}
+	damage("chunks/*/*")
+	s.expectScripts(n, "1")
+	n.Kill()
+	damage("assets/shop")
+	n.Restart()
+	s.awaitStatus(n, "/", http.StatusOK)
+	s.expectScripts(n, "1")
+}
+
+func TestScriptsEndWithTheirTime(t *testing.T) {
+	s := newShop(t, 2, programKeys+", keep_assets: 6s")
+	project.ExpectText(t, s.release("1"), "for 6s after a deploy")
+	s.release("2", "-canary", "1")
+	<-time.After(7 * time.Second) // the time must not run while the canary is held
+	s.N.Must("promote", "shop")
+	late := s.join()
+	s.expectScripts(late, "1")
+	s.expectScripts(s.N, "1")
+	for _, n := range append(s.nodes, late) {
+		s.awaitStatus(n, scriptOf("cart", "1"), http.StatusNotFound)
+		s.expectScripts(n, "2")
+	}
+	s.expectStatus(s.join(), scriptOf("cart", "1"), http.StatusNotFound)
+}
+
+func TestKeepAssetsZeroForgetsAll(t *testing.T) {
+	s := newShop(t, 1, programKeys)
+	s.release("1")
+	s.release("2")
+	s.expectScripts(s.N, "1")
+	s.keys += ", keep_assets: 0"
+	if r := s.release("3"); strings.Contains(r.Err+r.Out, "open pages") {
+		t.Errorf("deploy says:\n%s%s", r.Err, r.Out)
+	}
+	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
+	s.keys = programKeys
+	s.release("4")
+	s.expectScripts(s.N, "3")
+	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
+}
+
+func TestGuardsHoldForFormerScripts(t *testing.T) {
+	const login = "Authorization: Basic YW5uOnNlY3JldA==" // ann:secret
+	s := newShop(t, 1, programKeys+", headers: { X-Site: shop }, locations: { /assets: { basic_auth: { ann: secret } } }")
+	s.release("1")
+	s.release("2")
+	old := scriptOf("cart", "1")
+	for _, path := range []string{old, strings.Replace(old, "/assets/", "/%61ssets/", 1), strings.Replace(old, "s/", "s%2F", 1)} {
+		s.expectStatus(s.N, path, http.StatusUnauthorized)
+	}
+	a := s.expectStatus(s.N, old, http.StatusOK, login)
+	if a.header.Get("X-Site") != "shop" || strings.Contains(a.header.Get("Cache-Control"), "public") {
+		t.Errorf("headers: %v", a.header)
+	}
+	s.keys = programKeys // its location goes together with the part of the site that it has guarded
+	s.release("3")
+	s.expectStatus(s.N, old, http.StatusNotFound)
+	s.awaitStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
+}
+
+func TestDeploySuggestsTheKeyAndPublishesNothing(t *testing.T) {
+	s := newShop(t, 1, "script: server.js")
+	project.ExpectText(t, s.release("1"), "assets: { /assets: public/assets }")
+	s.release("2")
+	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
+	s.keys += ", assets: { /assets: pubic/assets }"
+	project.ExpectText(t, s.release("3"), "the folder for /assets in assets has no deployed script")
+}
+
+func TestSPARefusesAMissingScript(t *testing.T) {
+	s := newShop(t, 1, staticKeys+", error_pages: { 404: public/index.html }, "+
+		"locations: { /assets: { headers: { Cache-Control: 'public, max-age=31536000, immutable' } } }")
+	s.release("1")
+	for _, c := range []struct {
+		path, line, caching string
+		status              int
+	}{
+		{"/assets/main-0a1b2c3d.js", "Accept: */*", "no-store", http.StatusNotFound},
+		{"/assets/main.CSS?v=2", "Accept: text/css,*/*;q=0.1", "no-store", http.StatusNotFound},
+		{"/fonts/a.woff2", "Accept: */*", "no-store", http.StatusNotFound},
+		{"/loader", "Sec-Fetch-Dest: script", "no-store", http.StatusNotFound},
+		{"/assets/main-0a1b2c3d.js", "Accept: text/html", "no-store", http.StatusOK},
+		{"/packages/chart.js", "Accept: text/html", "no-store", http.StatusOK},
+		{"/orders/7", "Accept: */*", "no-cache", http.StatusOK},
+		{scriptOf("main", "1"), "Accept: */*", "public, max-age=31536000, immutable", http.StatusOK},
+	} {
+		if got := s.expectStatus(s.N, c.path, c.status, c.line).header.Values("Cache-Control"); len(got) != 1 || got[0] != c.caching {
+			t.Errorf("%s, %s: Cache-Control %q, want %s", c.path, c.line, got, c.caching)
+		}
+	}
+}
+
+func TestClusterWithAnOlderServer(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	releases, l := fixture.Releases(), lab.New(t, 2)
+	first := l.Host(1).Start()
+	first.Voters(30*time.Second, 1, 1)
+	older := l.Host(2).Prepare("-join", first.IP)
+	older.Program = lab.Release(t, releases[len(releases)-1])
+	older.Restart()
+	first.Voters(30*time.Second, 2, 1)
+	s := newShopOn(t, l, []*lab.Node{first, older}, rootKeys)
+	s.release("1")
+	s.release("2")
+	s.expectScripts(first, "1", "2")
+	s.expectScripts(older, "2")
+	s.keys = programKeys
+	s.build("3")
+	project.ExpectText(t, s.Deploy(2), "does not know assets and keep_assets")
+}

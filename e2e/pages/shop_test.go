@@ -1,0 +1,153 @@
+package pages
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// Keys of the shop: a program that serves its own files, the same with root, and a site without a program.
+const (
+	programKeys = "script: server.js, assets: { /assets: public/assets }"
+	rootKeys    = "script: server.js, root: public"
+	staticKeys  = "root: public, spa: true"
+)
+
+// The server marks its answers, so that a test sees who has sent a file. Its pages may be cached, as those of Next.js.
+const shopServer = `const fs = require('fs'), version = fs.readFileSync('VERSION', 'utf8');
+if (version.endsWith('broken')) throw new Error('no settings');
+if (version.endsWith('falls')) setTimeout(() => process.exit(1), 4000);
+require('http').createServer((req, res) => {
+  if (req.url === '/api/version') return res.end(version);
+  fs.readFile('public' + (req.url === '/' ? '/index.html' : req.url), (err, body) => {
+    if (err) return res.writeHead(404).end('not found');
+    const type = req.url === '/' ? { 'content-type': 'text/html', 'cache-control': 's-maxage=3600' } : { 'content-type': 'text/javascript' };
+    res.writeHead(200, { 'x-worker': version, ...type }).end(body);
+  });
+}).listen(process.env.PORT || 3000);`
+
+// shop is a site whose page names two scripts by their hashes.
+type shop struct {
+	suite.Shop
+	lab    *lab.Lab
+	nodes  []*lab.Node
+	client *http.Client
+	keys   string
+}
+
+func newShop(t *testing.T, servers int, keys string) *shop {
+	t.Helper()
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, servers)
+	return newShopOn(t, l, l.Cluster(), keys)
+}
+
+func newShopOn(t *testing.T, l *lab.Lab, nodes []*lab.Node, keys string) *shop {
+	t.Helper()
+	s := &shop{suite.Shop{T: t, Dir: filepath.Join(t.TempDir(), "shop"), N: nodes[0]}, l, nodes, l.Client(false), keys}
+	s.Write("server.js", shopServer)
+	return s
+}
+
+func scriptOf(name, version string) string {
+	return fmt.Sprintf("/assets/%s-a1%x.js", name, sha256.Sum256([]byte(version)))[:len("/assets/-")+len(name)+8] + ".js"
+}
+
+// build replaces the public folder, as a bundler does.
+func (s *shop) build(version string) {
+	s.T.Helper()
+	if err := os.RemoveAll(filepath.Join(s.Dir, "public")); err != nil {
+		s.T.Fatal(err)
+	}
+	main, cart := scriptOf("main", version), scriptOf("cart", version)
+	s.Write("public"+main, "// main "+version)
+	s.Write("public"+cart, "// cart "+version)
+	s.Write("public"+main+".map", "{}")
+	s.Write("public/assets/vendor-0a1b2c3d.js", "// vendor")
+	s.Write("public/index.html", fmt.Sprintf("<!doctype html><title>%s</title><script src=%s></script><link href=%s>", version, main, cart))
+	s.Write("VERSION", version)
+	s.Write("meshnode.yaml", "apps: [{ name: shop, hosts: [shop.test], tls: off, "+s.keys+" }]\n")
+}
+
+func (s *shop) release(version string, args ...string) lab.Result {
+	s.T.Helper()
+	s.build(version)
+	return s.Deploy(0, append([]string{"-settle", "0"}, args...)...)
+}
+
+// join starts a further server, and returns it when it answers for the site.
+func (s *shop) join(flags ...string) *lab.Node {
+	s.T.Helper()
+	n := s.lab.AddHost().Start(append([]string{"-join", s.nodes[0].IP}, flags...)...)
+	s.awaitStatus(n, "/", http.StatusOK)
+	return n
+}
+
+type answer struct {
+	status int
+	header http.Header
+	body   string
+}
+
+// ask sends a request with header lines like "Accept: text/html". Status 0 stands for an error, which is in the body.
+func (s *shop) ask(n *lab.Node, path string, lines ...string) answer {
+	req, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, n.URL(80, path), nil)
+	if err != nil {
+		return answer{body: err.Error()}
+	}
+	req.Host = "shop.test"
+	for _, line := range lines {
+		name, value, _ := strings.Cut(line, ": ")
+		req.Header.Add(name, value)
+	}
+	res, err := s.client.Do(req)
+	if err != nil {
+		return answer{body: err.Error()}
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	if err != nil {
+		return answer{body: err.Error()}
+	}
+	return answer{res.StatusCode, res.Header, string(body)}
+}
+
+func (s *shop) expectStatus(n *lab.Node, path string, want int, lines ...string) answer {
+	s.T.Helper()
+	a := s.ask(n, path, lines...)
+	if a.status != want {
+		s.T.Errorf("%s%s: status %d, want %d: %.80q", n.Name, path, a.status, want, a.body)
+	}
+	return a
+}
+
+func (s *shop) awaitStatus(n *lab.Node, path string, want int) {
+	s.T.Helper()
+	lab.Eventually(s.T, 40*time.Second, func() error {
+		if a := s.ask(n, path); a.status != want {
+			return fmt.Errorf("%s%s: status %d, want %d: %.80q", n.Name, path, a.status, want, a.body)
+		}
+		return nil
+	})
+}
+
+// expectScripts checks that a server has the lazy script of each version, at once.
+func (s *shop) expectScripts(n *lab.Node, versions ...string) {
+	s.T.Helper()
+	for _, v := range versions {
+		a := s.ask(n, scriptOf("cart", v))
+		if a.status != http.StatusOK || a.body != "// cart "+v || !strings.HasPrefix(a.header.Get("Content-Type"), "text/javascript") {
+			s.T.Errorf("%s, the script of version %s: %+v", n.Name, v, a)
+		}
+	}
+}

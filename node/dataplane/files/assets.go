@@ -1,0 +1,73 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+)
+
+// Assets are the hashed files of sites' other releases.
+type Assets interface {
+	// Look reports whether an app's asset must answer for a path, as it stands in a request. It does not wait: sure is false where Find
+	// has to tell.
+	Look(app string, path []byte) (has, sure bool)
+	// Find is Look, and waits within a limit.
+	Find(app, path string) bool
+	// Open opens an asset by its decoded path. It fails with fs.ErrNotExist if there is none.
+	Open(ctx context.Context, app, path string) (Asset, error)
+}
+
+// Asset is an open file of a release.
+type Asset struct {
+	Content   *io.SectionReader
+	Tag       string // without quotation marks
+	Immutable bool   // its name stands for its bytes
+}
+
+// IsPageCode reports whether a name is that of a script, a style or a font. A page breaks if it gets HTML in their place.
+func IsPageCode(name string) bool {
+	switch strings.ToLower(path.Ext(name)) {
+	case ".js", ".mjs", ".cjs", ".wasm", ".css", ".woff", ".woff2", ".ttf", ".otf", ".eot":
+		return true
+	}
+	return false
+}
+
+// asksForPageCode reports whether a request is for a script, a style or a font, by its name or by what the browser says.
+func asksForPageCode(r *http.Request) bool {
+	switch r.Header.Get("Sec-Fetch-Dest") {
+	case "script", "style", "font", "worker", "sharedworker", "serviceworker":
+		return true
+	}
+	return IsPageCode(r.URL.Path)
+}
+
+func acceptsHTML(r *http.Request) bool {
+	return strings.Contains(strings.ToLower(strings.Join(r.Header.Values("Accept"), ",")), "text/html")
+}
+
+func serveAsset(w http.ResponseWriter, r *http.Request, s Source) {
+	asset, err := s.Assets.Open(r.Context(), s.App, r.URL.Path)
+	if err != nil {
+		w.Header().Set("Cache-Control", "no-store")
+		if errors.Is(err, fs.ErrNotExist) {
+			http.NotFound(w, r)
+			return
+		}
+		http.Error(w, "this file is not on this server, and no other one has sent it", http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Etag", `"`+asset.Tag+`"`)
+	w.Header().Set("Content-Type", TypeOf(r.URL.Path))
+	if asset.Immutable { // not "public": a shared cache must not keep what a password guards
+		w.Header().Set("Cache-Control", "max-age=31536000, immutable")
+	}
+	normalizeConditions(r.Header, time.Now())
+	normalizeRange(r, asset.Content.Size())
+	http.ServeContent(w, r, "", time.Time{}, asset.Content)
+}

@@ -1,0 +1,9 @@
+// Package assets serves the hashed files of a site's other releases, so that open pages survive a deploy. DESIGN.md has the rules.
+//
+// Concurrency: all methods of Keeper may be called by several goroutines. Requests read an immutable table.
+//
+// Errors: what cannot be loaded is logged and tried again. Meanwhile the app answers.
+//
+// Read layout.go and names.go (what is public), manifest.go, ledger.go (which releases), table.go (requests), keeper.go, loading.go,
+// then report.go.
+package assets

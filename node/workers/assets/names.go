@@ -1,0 +1,96 @@
+package assets
+
+import (
+	"path"
+	"regexp"
+	"strings"
+
+	"meshnode/node/config/secretfile"
+	"meshnode/node/dataplane/files"
+)
+
+// immutableFolders are parts of URLs below which frameworks put only files that never change.
+var immutableFolders = [...]string{"/_next/static/", "/_nuxt/", "/_app/immutable/", "/_astro/"}
+
+// cutImmutableFolder returns a URL up to the end of such a folder.
+func cutImmutableFolder(url string) (prefix string, ok bool) {
+	for _, folder := range immutableFolders {
+		if i := strings.Index(url, folder); i >= 0 {
+			return url[:i+len(folder)], true
+		}
+	}
+	return "", false
+}
+
+// hashPattern finds what may be a hash before the endings of a name: eight characters of base64url as Rollup writes them, a longer
+// word, or a few hexadecimal digits.
+var hashPattern = regexp.MustCompile(`(?:^|[-._~])([\w-]{8}|[0-9A-Za-z]{9,64}|[0-9a-f]{5,7})(?:\.(?:chunk|bundle|min|esm|module|entry))*\.\w+$`)
+
+// hashLevel says how sure it is that a name holds a hash.
+type hashLevel int
+
+const (
+	noHash       hashLevel = iota
+	possibleHash           // one of a thousand hashes of Rollup looks like a word
+	likelyHash
+)
+
+func rateHash(name string) hashLevel {
+	found := hashPattern.FindStringSubmatch(path.Base(name))
+	if found == nil {
+		return noHash
+	}
+	var digits, upper, lower int
+	for _, c := range found[1] {
+		switch {
+		case c >= '0' && c <= '9':
+			digits++
+		case c >= 'A' && c <= 'Z':
+			upper++
+		case c >= 'a' && c <= 'z':
+			lower++
+		}
+	}
+	switch {
+	case digits > 0 && upper+lower > 0, upper >= 2 && len(found[1]) == 8, digits > 0 && files.IsPageCode(name):
+		return likelyHash
+	case len(found[1]) == 8:
+		return possibleHash
+	}
+	return noHash
+}
+
+// isMedia reports whether a name is that of an image, a sound, a video or data that a bundler may have emitted.
+func isMedia(name string) bool {
+	switch strings.ToLower(path.Ext(name)) {
+	case ".svg", ".png", ".apng", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".ico", ".mp3", ".ogg", ".wav", ".mp4", ".webm", ".glb", ".json":
+		return true
+	}
+	return false
+}
+
+// mayBePublic reports whether a path below a public folder may ever be served. Pages, documents and source maps never are.
+func mayBePublic(inside string) bool {
+	return (files.IsPageCode(inside) || isMedia(inside)) && !strings.Contains("/"+inside, "/.") &&
+		!strings.HasSuffix(inside, "builds/latest.json") && // Nuxt finds a new release by it
+		!strings.HasSuffix(inside, ".map.json") && secretfile.Named(inside) != secretfile.Secret
+}
+
+// isAsset decides by its URL whether a public file outlasts its release. named says that the user has named its folder, and bundled
+// that this folder holds a hashed script or style.
+func isAsset(url string, named, bundled bool) (asset, immutable bool) {
+	if _, ok := cutImmutableFolder(url); ok {
+		return true, true
+	}
+	level := rateHash(url)
+	if files.IsPageCode(url) {
+		return named || level == likelyHash || level == possibleHash && bundled, level == likelyHash
+	}
+	return level == likelyHash && (named || bundled), true
+}
+
+// isWorthWaiting reports whether a request may wait for a manifest, because its page breaks without the file.
+func isWorthWaiting(url string) bool {
+	_, immutable := cutImmutableFolder(url)
+	return files.IsPageCode(url) && (immutable || rateHash(url) != noHash)
+}

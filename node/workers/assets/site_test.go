@@ -1,0 +1,151 @@
+package assets
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// timeline is one server that follows an app. Release n has the script /n-0a1b2c3d.js, and all have /vendor-0a1b2c3d.js.
+type timeline struct {
+	site
+	view appView
+	now  time.Time
+}
+
+func newTimeline() *timeline {
+	l := &timeline{site: site{keep: time.Hour, loads: make(map[string]*load)}, now: time.Unix(1e9, 0)}
+	l.view = appView{c: &spec.Cluster{History: make(map[string][]spec.Past)}, app: siteApp("web", "node")}
+	return l
+}
+
+func scriptOf(release any) string { return fmt.Sprint("/", release, "-0a1b2c3d.js") }
+
+// propose makes the next release. The present one goes on if rolling is set.
+func (l *timeline) propose(rolling bool) {
+	app := &l.view.app
+	if app.Release > 0 {
+		l.view.c.History["web"] = append(l.view.c.History["web"], spec.Past{App: *app})
+	}
+	if rolling {
+		app.Rollout.Stable = app.Release
+	}
+	app.Newest++
+	app.Release, app.Since, app.Bundle.Name = app.Newest, l.now.Unix(), fmt.Sprint(app.Newest)
+}
+
+func (l *timeline) follow() (t *table, missed bool, dropped int) {
+	l.ledger, missed = followApp(l.ledger, l.view, l.now)
+	t, dropped = l.load()
+	return t, missed, dropped
+}
+
+func (l *timeline) load() (*table, int) {
+	for _, r := range l.ledger.Releases {
+		if load := l.loadOf(r); load.manifest == nil {
+			load.manifest = &manifest{files: []assetFile{{url: scriptOf(r.Bundle)}, {url: scriptOf("vendor")}}}
+		}
+	}
+	return l.settle(l.now)
+}
+
+func expectAnswered(t *testing.T, when string, table *table, want ...any) {
+	t.Helper()
+	for _, release := range []any{1, 2, 3, "vendor"} {
+		if has, sure := table.look(scriptOf(release)); has != slices.Contains(want, release) || !sure {
+			t.Errorf("%s: the script of %v is answered here: %v (sure: %v)", when, release, has, sure)
+		}
+	}
+}
+
+func TestRefusedReleaseServesUntilItsWorkersHaveEnded(t *testing.T) {
+	l := newTimeline()
+	l.propose(false)
+	l.follow()
+	stable := l.view.app
+	l.propose(true)
+	table, missed, _ := l.follow()
+	if expectAnswered(t, "during the rollout", table, 1, 2); missed {
+		t.Error("the peers are asked at an ordinary deploy")
+	}
+	l.view.c.History["web"], stable.Newest = []spec.Past{{App: l.view.app, Refused: "it fails"}}, 2
+	l.view.app, l.view.running = stable, []uint64{1, 2}
+	table, _, _ = l.follow()
+	expectAnswered(t, "while a refused worker answers", table, 1, 2)
+	l.view.running = []uint64{1}
+	table, _, _ = l.follow()
+	expectAnswered(t, "afterwards", table, 2)
+	l.now = l.now.Add(time.Hour)
+	if table, _, _ = l.follow(); !table.isIdle() {
+		t.Errorf("an hour later: %+v", table)
+	}
+}
+
+func TestServerThatWasAwayLearnsWhenACanaryEnded(t *testing.T) {
+	present := newTimeline()
+	present.propose(false)
+	present.follow()
+	present.propose(true)
+	present.follow()
+	away := newTimeline()
+	away.ledger = present.ledger
+	present.now, present.view.app.Rollout = present.now.Add(48*time.Hour), spec.Rollout{}
+	present.follow()
+
+	away.view, away.now = present.view, present.now.Add(30*time.Minute)
+	var missed bool
+	if away.ledger, missed = followApp(away.ledger, away.view, time.Time{}); !missed {
+		t.Error("it does not ask its peers")
+	}
+	table, _ := away.load()
+	expectAnswered(t, "by its own knowledge", table)
+	peerNow := away.now
+	away.now = away.now.Add(100 * time.Hour) // its clock is wrong
+	away.ledger = mergeLedger(away.ledger, present.ledger, away.now, peerNow)
+	table, _ = away.load()
+	expectAnswered(t, "with the peer's ledger", table, 1)
+	away.now = away.now.Add(30 * time.Minute)
+	table, _ = away.load()
+	expectAnswered(t, "an hour after the promotion", table)
+}
+
+func TestOldestReleasesGoAtTheLimit(t *testing.T) {
+	l, dropped := newTimeline(), 0
+	var table *table
+	for range maxFormerReleases + 3 {
+		l.now = l.now.Add(time.Second)
+		l.propose(false)
+		var more int
+		table, _, more = l.follow()
+		dropped += more
+	}
+	if expectAnswered(t, "at the limit", table, 3); dropped != 2 || len(table.former[0].files) != 1 {
+		t.Errorf("%d were dropped; a former release has %v", dropped, table.former[0].files)
+	}
+}
+
+func TestOnlyHashedScriptsWaitForAManifest(t *testing.T) {
+	l := newTimeline()
+	l.ledger.Releases = []api.AssetRelease{{Bundle: "2"}, {Bundle: "1"}}
+	table, _ := l.settle(l.now)
+	for path, waits := range map[string]bool{scriptOf(2): true, "/_nuxt/a.css": true, "/app.js": false, "/api/0a1b2c3d.json": false} {
+		if has, sure := table.look(path); has || sure == waits {
+			t.Errorf("%s: has %v, sure %v", path, has, sure)
+		}
+	}
+}
+
+func TestSiteWithOneReleaseAllocatesNothing(t *testing.T) {
+	l, k, path := newTimeline(), &Keeper{}, []byte(scriptOf(1))
+	l.propose(false)
+	table, _, _ := l.follow()
+	app := l.view.app.Name
+	k.tables.Store(app, table)
+	if n := testing.AllocsPerRun(10, func() { k.Look(app, path) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -1,0 +1,162 @@
+package assets
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"time"
+
+	"meshnode/node/bundle"
+	"meshnode/node/dataplane/files"
+)
+
+const (
+	// maxWait is how long a request waits for a manifest, and maxFetchTime how long for the chunks of its file.
+	maxWait      = 3 * time.Second
+	maxFetchTime = 10 * time.Second
+	// maxWaiting is how many requests may wait for either on this server.
+	maxWaiting = 1024
+)
+
+// table is what the requests of a site read. It does not change.
+type table struct {
+	serving, former []*manifest // newest first; those that are loaded
+	unloaded        int         // serving releases that are not
+	pending         bool        // more is expected in a moment
+	replaced        chan struct{}
+}
+
+// isIdle reports whether the app answers every request.
+func (t *table) isIdle() bool {
+	return len(t.serving)+t.unloaded < 2 && len(t.former) == 0 && !t.pending
+}
+
+func (t *table) look(path string) (has, sure bool) {
+	holders := 0
+	for _, m := range t.serving {
+		if m.find(path) != nil {
+			holders++
+		}
+	}
+	if holders > 0 {
+		return holders < len(t.serving)+t.unloaded, true
+	}
+	// Until a serving release is known to lack it, a former file could hide a newer one of the same name.
+	if m, _ := t.find(path); m != nil && len(t.serving) > 0 {
+		return true, true
+	}
+	return false, !t.pending || !isWorthWaiting(path)
+}
+
+func (t *table) find(path string) (*manifest, *assetFile) {
+	for _, list := range [...][]*manifest{t.serving, t.former} {
+		for _, m := range list {
+			if f := m.find(path); f != nil {
+				return m, f
+			}
+		}
+	}
+	return nil, nil
+}
+
+func (k *Keeper) tableOf(app string) *table {
+	t, _ := k.tables.Load(app)
+	found, _ := t.(*table)
+	return found
+}
+
+// Look implements files.Assets. It allocates nothing for a site that has one release, or for a path without an ending.
+func (k *Keeper) Look(app string, path []byte) (has, sure bool) {
+	if bytes.IndexByte(path, '.') < 0 {
+		return false, true
+	}
+	t := k.tableOf(app)
+	if t == nil || t.isIdle() {
+		return false, true
+	}
+	decoded, err := url.PathUnescape(string(path))
+	if err != nil {
+		return false, true
+	}
+	return t.look(decoded)
+}
+
+// Find implements files.Assets.
+func (k *Keeper) Find(app, path string) bool {
+	var limit <-chan time.Time
+	for {
+		t := k.tableOf(app)
+		if has, sure := k.Look(app, []byte(path)); sure || t == nil {
+			return has
+		}
+		if limit == nil {
+			if limit = time.After(maxWait); !k.beginWaiting() {
+				return false
+			}
+			defer k.waiting.Add(-1)
+		}
+		select {
+		case <-t.replaced:
+		case <-limit:
+			k.counts.failed.Add(1)
+			return false
+		}
+	}
+}
+
+// beginWaiting counts a request that waits, and reports whether there is room for it.
+func (k *Keeper) beginWaiting() bool {
+	if k.waiting.Add(1) <= maxWaiting {
+		return true
+	}
+	k.waiting.Add(-1)
+	k.counts.failed.Add(1)
+	return false
+}
+
+// Open implements files.Assets. All chunks are here before it returns, so that a failure gets a status and no cut-off body.
+func (k *Keeper) Open(ctx context.Context, app, path string) (files.Asset, error) {
+	t := k.tableOf(app)
+	if t == nil {
+		return files.Asset{}, fs.ErrNotExist
+	}
+	m, f := t.find(path)
+	if m == nil {
+		return files.Asset{}, fs.ErrNotExist
+	}
+	needed := m.pieces.holding(f.span)
+	if err := k.fetchForRequest(ctx, k.o.Chunks.Missing(needed.names())); err != nil {
+		return files.Asset{}, err
+	}
+	read := func(name bundle.Name) ([]byte, error) {
+		data, err := k.o.Chunks.Read(name)
+		if err != nil && k.fetchForRequest(ctx, []bundle.Name{name}) == nil { // the disk had damaged it
+			return k.o.Chunks.Read(name)
+		}
+		return data, err
+	}
+	k.counts.served.Add(1)
+	return files.Asset{Content: io.NewSectionReader(&contentReader{pieces: needed, read: read}, f.offset, f.size),
+		Tag: fmt.Sprintf("%x-%x", m.bundle[:8], f.offset), Immutable: f.immutable}, nil
+}
+
+func (k *Keeper) fetchForRequest(ctx context.Context, names []bundle.Name) error {
+	if len(names) == 0 {
+		return nil
+	}
+	if !k.beginWaiting() {
+		return errors.New("too many requests wait for assets")
+	}
+	defer k.waiting.Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, maxFetchTime)
+	defer cancel()
+	err := k.o.Chunks.Fetch(ctx, names)
+	if err != nil {
+		k.counts.failed.Add(1)
+	}
+	return err
+}

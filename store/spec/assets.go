@@ -1,0 +1,58 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Limits of Assets.
+const (
+	// MaxAssetFolders is the largest number of Assets.Folders.
+	MaxAssetFolders = 16
+	// DefaultKeepAssets is the time of an app that sets none, and MaxKeepAssets the longest.
+	DefaultKeepAssets = 24 * time.Hour
+	MaxKeepAssets     = 90 * 24 * time.Hour
+)
+
+// Assets says which files of a deployed site outlast their release.
+type Assets struct {
+	// Folders are the absolute paths of public folders by their URL prefix, beside root and those of known frameworks.
+	Folders map[string]string `json:"folders,omitempty"`
+	// Keep is how long a release's assets are served after it has stopped serving (seconds); 0 for a day, negative to serve none.
+	Keep float64 `json:"keep_seconds,omitempty"`
+}
+
+// IsZero reports whether nothing was asked for.
+func (a Assets) IsZero() bool { return len(a.Folders) == 0 && a.Keep == 0 }
+
+// KeepTime is Keep with its default; 0 means that the feature is off.
+func (a Assets) KeepTime() time.Duration {
+	if a.Keep == 0 {
+		return DefaultKeepAssets
+	}
+	return Seconds(max(a.Keep, 0))
+}
+
+func (a Assets) validate() error {
+	var problems []error
+	if !(a.Keep <= MaxKeepAssets.Seconds()) {
+		problems = append(problems, errors.New("web.keep_assets: at most 90d are allowed"))
+	}
+	if len(a.Folders) > MaxAssetFolders {
+		return errors.Join(append(problems, fmt.Errorf("web.assets: %d folders, at most %d are allowed", len(a.Folders), MaxAssetFolders))...)
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(a.Folders)) {
+		if !isPlainPath(prefix) || strings.ContainsAny(prefix, "?#*%") {
+			problems = append(problems, fmt.Errorf("web.assets: %q is no URL prefix like /assets", clip(prefix)))
+		}
+		if dir := a.Folders[prefix]; !filepath.IsAbs(dir) || !passable(dir) {
+			problems = append(problems, fmt.Errorf("web.assets: %q is not an absolute path", clip(dir)))
+		}
+	}
+	return errors.Join(problems...)
+}
