@@ -23,11 +23,12 @@ func TestOldPageKeepsItsScripts(t *testing.T) {
 			for _, name := range []string{"prices.pdf", "assets/prices.pdf", "assets/offer-0a1b2c3d.html", "team-20260101.jpg"} {
 				s.Write("public/"+name, "withdrawn")
 			}
+			s.Write("public/assets/key-0a1b2c3d4e5f.json", `{"private_key": "-----BEGIN PRIVATE KEY-----"}`)
 			project.ExpectText(t, s.Deploy(0, "-settle", "0"), "shop: open pages keep their files in /assets/ for 24h after a deploy")
 			s.release("2")
 			s.expectScripts(n, "1", "2")
 			for _, path := range []string{"/prices.pdf", "/assets/prices.pdf", "/assets/offer-0a1b2c3d.html", "/team-20260101.jpg",
-				scriptOf("main", "1") + ".map", "/assets/../server.js", "/server.js"} {
+				scriptOf("main", "1") + ".map", "/assets/../server.js", "/server.js", "/assets/key-0a1b2c3d4e5f.json"} {
 				if a := s.ask(n, path); a.status != http.StatusNotFound && !strings.Contains(a.body, "<title>2") {
 					t.Errorf("%s: %+v", path, a)
 				}
@@ -137,9 +138,17 @@ func TestGuardsHoldForFormerScripts(t *testing.T) {
 		t.Errorf("headers: %v", a.header)
 	}
 	s.keys = programKeys // its location goes together with the part of the site that it has guarded
-	s.release("3")
+	project.ExpectText(t, s.release("3"), "no longer has basic_auth /assets")
 	s.expectStatus(s.N, old, http.StatusNotFound)
-	s.awaitStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
+}
+
+// Only root answers /status with status.html.
+func TestGuardOfAPageLeavesTheAppsPathsOpen(t *testing.T) {
+	s := newShop(t, 1, programKeys+", locations: { /api/version.html: { deny: all }, /index.html: { deny: all } }")
+	s.release("1")
+	s.expectStatus(s.N, "/api/version", http.StatusOK)
+	s.expectStatus(s.N, "/", http.StatusOK)
 }
 
 func TestDeploySuggestsTheKeyAndPublishesNothing(t *testing.T) {

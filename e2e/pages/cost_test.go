@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/traffic"
 )
@@ -69,7 +70,8 @@ func BenchmarkUnchangedAssets(b *testing.B) {
 	b.ReportMetric(ratios[middle], "ratio")
 }
 
-var commitBefore = flag.String("before", "HEAD", "the commit with which BenchmarkUnchangedAssets compares")
+var commitBefore = flag.String("before", fixture.Releases()[len(fixture.Releases())-1],
+	"the commit with which BenchmarkUnchangedAssets compares")
 
 // writeCostProject writes a build of React Router, as far as meshnode looks at it.
 func writeCostProject(b *testing.B) string {

@@ -25,9 +25,10 @@ const (
 // The server marks its answers, so that a test sees who has sent a file. Its pages may be cached, as those of Next.js.
 const shopServer = `const fs = require('fs'), version = fs.readFileSync('VERSION', 'utf8');
 if (version.endsWith('broken')) throw new Error('no settings');
-if (version.endsWith('falls')) setTimeout(() => process.exit(1), 4000);
 require('http').createServer((req, res) => {
   if (req.url === '/api/version') return res.end(version);
+  if (version.endsWith('refused') && req.url === '/api/orders') return res.writeHead(500).end();
+  if (req.url === '/api/orders') return res.end('[]');
   fs.readFile('public' + (req.url === '/' ? '/index.html' : req.url), (err, body) => {
     if (err) return res.writeHead(404).end('not found');
     const type = req.url === '/' ? { 'content-type': 'text/html', 'cache-control': 's-maxage=3600' } : { 'content-type': 'text/javascript' };

@@ -3,6 +3,7 @@ package pages
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"regexp"
@@ -116,14 +117,33 @@ func TestNoVisitBreaks(t *testing.T) {
 				s.N.Must("rollback", "shop")
 				s.build(version("broken"))
 				s.Deploy(2)
+				s.release(version("refused"), "-canary", "50%") // its pages work, and its API fails
+				awaitVisits()
+				lab.Eventually(t, time.Minute, func() error { return provokeRefusal(s) })
 			}
 			awaitVisits()
 			seen := stop()
-			if t.Logf("%d visits in %d rounds, %d broken", visits.Load(), rounds, seen[""]); seen["0-withdrawn"] == 0 {
+			if t.Logf("%d visits in %d rounds, %d broken", visits.Load(), rounds, seen[""]); seen["0-withdrawn"]*seen["0-refused"] == 0 {
 				t.Errorf("no visit has seen the canary: %v", seen)
 			}
 		})
 	}
+}
+
+// provokeRefusal calls the API that a canary fails, and succeeds when the cluster has taken that canary back everywhere.
+func provokeRefusal(s *shop) error {
+	for range 20 {
+		s.ask(s.N, "/api/orders")
+	}
+	versions, err := suite.Versions(s.N)
+	releases := make(map[uint64]int)
+	for _, ofServer := range versions {
+		maps.Copy(releases, ofServer)
+	}
+	if err != nil || len(releases) != 1 {
+		return fmt.Errorf("workers of the releases %v run: %w", releases, err)
+	}
+	return nil
 }
 
 func TestBrowserStaysWithOneRelease(t *testing.T) {

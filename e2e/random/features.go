@@ -2,6 +2,7 @@ package random
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -47,6 +48,9 @@ const (
 	hello   = "hello from a file\n" // hello is what a site of files answers with.
 )
 
+// firstScript is in a deployed app's first release only. Clients ask for it for as long as the app exists.
+const firstScript = "assets/first-0a1b2c3d.js"
+
 // features is the table of what is in use. A key of the app file that no row has is not tried in combination.
 func features() []feature {
 	return []feature{
@@ -78,8 +82,11 @@ func features() []feature {
 			settings: map[string]any{"mode": "port", "listen": 8084, "watch": []string{watched}, "balance": map[string]any{"policy": "hash"}}},
 		{name: "hourly", workers: 1, renewed: 15 * time.Second, doors: []door{{port: 8085, by: requests}},
 			settings: map[string]any{"mode": "socket", "listen": 8085, "cron_restart": "*/15 * * * * *", "balance": map[string]any{"policy": "random"}}},
-		{name: "shipped", workers: 1, ships: true, doors: []door{{port: 8086, by: requests}},
-			settings: map[string]any{"mode": "port", "listen": 8086, "serves": "http://127.0.0.1:$PORT/", "shared_paths": []string{"data"}}},
+		{name: "shipped", workers: 1, ships: true,
+			doors: []door{{port: 8086, by: requests}, {port: 80, host: "shipped.test", path: "/" + filepath.Base(firstScript), by: files}},
+			settings: map[string]any{"mode": "port", "listen": 8086, "serves": "http://127.0.0.1:$PORT/", "shared_paths": []string{"data"},
+				"hosts": []string{"shipped.test"}, "tls": "off", "root": "assets", "assets": map[string]any{"/": "assets"},
+				"keep_assets": "7d"}},
 		{name: "vault", workers: 1, doors: []door{{port: 443, host: "vault.test", by: carded}},
 			settings: map[string]any{"script": "./witness.js", "exec_mode": "cluster", "hosts": []string{"vault.test"}, "tls": "manual", "client_ca": cardFile,
 				"own_port": false, "limits": map[string]any{"open_files": 4096, "connections": 500, "connections_per_client": 500}}, env: map[string]string{"AT": "3003"}},
@@ -102,6 +109,12 @@ func (f feature) publish(w *world, verb string, a app, by *lab.Node, flags ...st
 	argument := file
 	if f.ships {
 		dir := filepath.Join(w.dir, f.name)
+		if script := filepath.Join(dir, firstScript); verb == "start" {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(script), 0o755), os.WriteFile(script, []byte(hello), 0o600)); err != nil {
+				return err
+			}
+			defer os.Remove(script)
+		}
 		verb, argument, file = "deploy", dir, filepath.Join(dir, "ecosystem.config.json")
 		if err := os.WriteFile(filepath.Join(dir, "VERSION"), []byte(a.version), 0o600); err != nil {
 			return err

@@ -11,8 +11,12 @@ type AssetReport struct {
 	Files       int      `json:"files"`        // how many there are
 	// Omitted is the number of assets beyond the limit of one release.
 	Omitted int `json:"omitted,omitempty"`
-	// Unlisted are folders of the project with hashed scripts that no rule makes public.
-	Unlisted []string `json:"unlisted,omitempty"`
+	// Unlisted are folders of the project with hashed scripts that no rule makes public, by their likely URL prefixes.
+	Unlisted map[string]string `json:"unlisted,omitempty"`
+	// GivenUp are the guards and folders of the former release that this one lacks. Former releases are forgotten then.
+	GivenUp []string `json:"given_up,omitempty"`
+	// ProgramPrefixes are the entries of the key assets whose folders hold the app's own program.
+	ProgramPrefixes []string `json:"program_prefixes,omitempty"`
 	// EmptyPrefixes are the entries of the key assets for which the release has no file.
 	EmptyPrefixes []string `json:"empty_prefixes,omitempty"`
 	// ActionsKeyChanged says that Next.js's server actions of the former release have another key.
@@ -30,6 +34,10 @@ type AssetLedger struct {
 	Created  uint64         `json:"created"`  // the identity of the app
 	Seen     uint64         `json:"seen"`     // the highest release number that the server has seen
 	Releases []AssetRelease `json:"releases"` // those that serve come first, then the one that stopped last
+	// Incomplete says that the server has missed something, and still asks its peers.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Forgotten is the last release that had the feature off. Nothing up to it is kept.
+	Forgotten uint64 `json:"forgotten,omitempty"`
 }
 
 // AssetRelease is one set of deployed files.
@@ -44,8 +52,9 @@ type AssetRelease struct {
 
 // AssetLayout says where a bundle may have public files. Folders are relative to its top, which is ".".
 type AssetLayout struct {
-	Root    string            `json:"root,omitempty"`
-	Folders map[string]string `json:"folders,omitempty"` // by URL prefix
-	Builds  []string          `json:"builds,omitempty"`  // may hold the build of a framework that the app runs
-	Shared  []string          `json:"shared,omitempty"`  // belong to no release
+	Root     string            `json:"root,omitempty"`
+	Folders  map[string]string `json:"folders,omitempty"`   // by URL prefix
+	Builds   []string          `json:"builds,omitempty"`    // may hold the build of a framework that the app runs
+	NuxtBase string            `json:"nuxt_base,omitempty"` // NUXT_APP_BASE_URL, which replaces the base of a build
+	Shared   []string          `json:"shared,omitempty"`    // belong to no release
 }

@@ -28,17 +28,19 @@ func (f *fileSource) Look(path []byte) web.Presence {
 	if f.Folder != nil {
 		has, sure = f.Folder.Look(string(path))
 	}
-	if !has && sure && f.Assets != nil {
-		has, sure = f.Assets.Look(f.App, path)
-	}
 	switch {
-	case !sure:
-		return web.Unsure
 	case has:
 		return web.Present
+	case f.Assets != nil && f.Assets.Look(f.App, path):
+		return web.MaybeAsset
+	case !sure:
+		return web.Unsure
 	}
 	return web.Absent
 }
+
+// HasPages implements web.Files.
+func (f *fileSource) HasPages() bool { return f.Folder != nil }
 
 // Find implements web.Files.
 func (f *fileSource) Find(path string) bool {

@@ -81,7 +81,8 @@ func (c *Canary) cookieValue(s *shard, key []byte, side balancer.Side) string {
 // putOffFile reports whether a request is meant for another release than that of this server's files.
 func putOffFile(x *exchange, file Presence, path []byte) bool {
 	v := x.about.sticky.canary
-	if v == nil || v.path != nil || v.side == balancer.AnySide || v.side == v.sideOf(x.c.s.e.o.Node) || isChallenge(path) {
+	if v == nil || v.path != nil || file == MaybeAsset || isChallenge(path) ||
+		v.side == balancer.AnySide || v.side == v.sideOf(x.c.s.e.o.Node) {
 		return false
 	}
 	v.file, v.path = file, bytes.Clone(path)
@@ -101,8 +102,8 @@ func resumeFile(x *exchange) bool {
 	return true
 }
 
-// markAnswer gives a browser the cookie of the side that has answered. No shared cache may keep that answer, or a page of the canary:
-// it would hand them to everybody.
+// markAnswer gives a browser the cookie of the side that has answered. No shared cache may keep that answer, or pages and data of the
+// canary: it would hand them to everybody.
 func (v *canaryVisit) markAnswer(up *upstream, a *http1.Answer) {
 	side := v.sideOf(up.s.e.o.Node)
 	if up.t.Kind == balancer.KindPeer {
@@ -113,7 +114,9 @@ func (v *canaryVisit) markAnswer(up *upstream, a *http1.Answer) {
 	// A tab that was opened before the canary may never load a page again.
 	isFirstCall := v.browser && v.cookie == balancer.AnySide && !shared(a) && field(&a.Head, "last-modified") == nil
 	sets := side != v.cookie && (isPage || isFirstCall)
-	if (sets || isPage && side == balancer.TrialSide) && !bytes.Contains(field(&a.Head, "cache-control"), []byte("no-store")) {
+	caching := field(&a.Head, "cache-control")
+	isTried := side == balancer.TrialSide && (isPage || shared(a) && up.t.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
+	if (sets || isTried) && !bytes.Contains(caching, []byte("no-store")) {
 		replaceCaching(a, "private, no-cache")
 	}
 	if sets {

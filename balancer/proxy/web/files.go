@@ -10,6 +10,8 @@ type Files interface {
 	Look(path []byte) Presence
 	// Find tells the same where Look is unsure. It waits for the disk, within a limit.
 	Find(path string) bool
+	// HasPages reports whether a path may stand for a file of another name, such as index.html.
+	HasPages() bool
 	// Connect connects to the server that answers with the files. It does not block.
 	Connect() (Way, error)
 }
@@ -21,7 +23,8 @@ type Presence uint8
 const (
 	Absent Presence = iota
 	Present
-	Unsure // Unsure: only the disk can tell.
+	Unsure     // Unsure: only the disk can tell.
+	MaybeAsset // MaybeAsset is Unsure for a file that is the same whichever release a client is meant for.
 )
 
 // kindFiles is the kind of a target that answers with files. The balancer does not place it.

@@ -59,3 +59,5 @@ func TestSlowDiskHoldsUpNoOtherSite(t *testing.T) {
 		t.Errorf("%q", both)
 	}
 }
+
+func (f *slowFiles) HasPages() bool { return true }

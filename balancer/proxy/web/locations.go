@@ -58,7 +58,7 @@ func (s *Site) classifyLocations() {
 type locator struct {
 	site        *Site // as a whole
 	path        *spelling
-	servesFiles bool
+	servesPages bool // a file may answer for a path that lacks its name
 }
 
 // locate replaces the site of a request with the location that serves it.
@@ -67,7 +67,7 @@ func locate(c *client, r *http1.Request, m *routing) {
 	if m.site = site.part(m.path); !site.inner.mixed {
 		return
 	}
-	l := locator{site, &c.s.scratch.spelling, (site.Files != nil || site.inner.static) && readsFile(r)}
+	l := locator{site, &c.s.scratch.spelling, (site.Files != nil && site.Files.HasPages() || site.inner.static) && readsFile(r)}
 	m.site = l.restrict(m.site, "", r.Path, false)
 	prefix, seen := "", r.Path // what the worker does not see of the path, and what it sees
 	if rules := m.site.Rules; rules != nil && rules.Strip != "" {
@@ -82,7 +82,7 @@ func locate(c *client, r *http1.Request, m *routing) {
 			m.site = l.restrict(m.site, other, seen, false)
 		}
 	}
-	if l.servesFiles && (prefix != "" || len(site.inner.named) > 0) {
+	if (l.servesPages || site.Files != nil && readsFile(r)) && (prefix != "" || len(site.inner.named) > 0) {
 		l.guardFile(m, prefix, seen)
 	}
 }
@@ -115,7 +115,7 @@ func (l locator) restrict(s *Site, prefix string, path []byte, namesPages bool) 
 	if prefix != "" {
 		path = slices.Concat([]byte(prefix), path)
 	}
-	l.path.read(path, l.servesFiles)
+	l.path.read(path, l.servesPages)
 	for _, part := range l.site.inner.parts {
 		if l.path.mayMatch(part) {
 			if s = s.restrictBy(part.site, l.path, namesPages); l.path.mustMatch(part.pathPrefix) {

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -59,9 +60,15 @@ func describeAssets(app spec.App, r api.AssetReport, isNew bool) (lines []string
 		for _, prefix := range r.EmptyPrefixes {
 			add("warning: %s: the folder for %s in assets has no deployed script, style or font; check its path", app.Name, prefix)
 		}
-		for _, dir := range r.Unlisted {
-			add("%s: %q has hashed files that open pages lose at a deploy; if everybody may read them, name their URL prefix, like "+
-				"assets: { /%s: %s }", app.Name, dir, api.Word(path.Base(dir)), relativeToApp(app, dir))
+		for _, prefix := range r.ProgramPrefixes {
+			add("warning: %s: the folder for %s in assets holds its own program, which everybody can then read; name a folder of browser files", app.Name, prefix)
+		}
+		for _, prefix := range slices.Sorted(maps.Keys(r.Unlisted)) {
+			add("%s: open pages lose their hashed files at a deploy; if this app serves them to everybody, name them with their URL prefix, like "+
+				"assets: { %s: %s }", app.Name, api.Word(prefix), relativeToApp(app, r.Unlisted[prefix]))
+		}
+		if len(r.GivenUp) > 0 && isNew && r.Files > 0 {
+			add("warning: %s: pages that are open now lose their files, because this release no longer has %s", app.Name, strings.Join(r.GivenUp, ", "))
 		}
 		if r.Omitted > 0 {
 			add("warning: %s: open pages keep only %d of its files, and lose %d", app.Name, r.Files, r.Omitted)

@@ -9,14 +9,15 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"meshnode/node/config/secretfile"
 )
 
 // Assets are the hashed files of sites' other releases.
 type Assets interface {
-	// Look reports whether an app's asset must answer for a path, as it stands in a request. It does not wait: sure is false where Find
-	// has to tell.
-	Look(app string, path []byte) (has, sure bool)
-	// Find is Look, and waits within a limit.
+	// Look reports whether an app's asset may have to answer for a path, as it stands in a request. It does not wait.
+	Look(app string, path []byte) bool
+	// Find reports whether one must answer, and can. It waits within a limit.
 	Find(app, path string) bool
 	// Open opens an asset by its decoded path. It fails with fs.ErrNotExist if there is none.
 	Open(ctx context.Context, app, path string) (Asset, error)
@@ -24,9 +25,9 @@ type Assets interface {
 
 // Asset is an open file of a release.
 type Asset struct {
-	Content   *io.SectionReader
-	Tag       string // without quotation marks
-	Immutable bool   // its name stands for its bytes
+	Content *io.SectionReader
+	Tag     string // without quotation marks
+	Caching string // its Cache-Control; may be empty
 }
 
 // IsPageCode reports whether a name is that of a script, a style or a font. A page breaks if it gets HTML in their place.
@@ -51,8 +52,21 @@ func acceptsHTML(r *http.Request) bool {
 	return strings.Contains(strings.ToLower(strings.Join(r.Header.Values("Accept"), ",")), "text/html")
 }
 
+// openAsset refuses the files with secrets that root refuses.
+func openAsset(ctx context.Context, s Source, name string) (Asset, error) {
+	asset, err := s.Assets.Open(ctx, s.App, name)
+	if err != nil || asset.Content.Size() > secretfile.SizeLimit(name) {
+		return asset, err
+	}
+	text, err := io.ReadAll(io.NewSectionReader(asset.Content, 0, asset.Content.Size()))
+	if err == nil && secretfile.IsPrivate(name, text) {
+		err = fs.ErrNotExist
+	}
+	return asset, err
+}
+
 func serveAsset(w http.ResponseWriter, r *http.Request, s Source) {
-	asset, err := s.Assets.Open(r.Context(), s.App, r.URL.Path)
+	asset, err := openAsset(r.Context(), s, r.URL.Path)
 	if err != nil {
 		w.Header().Set("Cache-Control", "no-store")
 		if errors.Is(err, fs.ErrNotExist) {
@@ -64,8 +78,8 @@ func serveAsset(w http.ResponseWriter, r *http.Request, s Source) {
 	}
 	w.Header().Set("Etag", `"`+asset.Tag+`"`)
 	w.Header().Set("Content-Type", TypeOf(r.URL.Path))
-	if asset.Immutable { // not "public": a shared cache must not keep what a password guards
-		w.Header().Set("Cache-Control", "max-age=31536000, immutable")
+	if asset.Caching != "" {
+		w.Header().Set("Cache-Control", asset.Caching)
 	}
 	normalizeConditions(r.Header, time.Now())
 	normalizeRange(r, asset.Content.Size())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,17 +37,17 @@ type Keeper struct {
 	tables  sync.Map // *table by app
 	waiting atomic.Int32
 	counts  struct{ served, failed, dropped atomic.Uint64 }
-	loading chan struct{} // has a value for each manifest that is being loaded
 	checks  chan struct{} // has a value when due has names
 	work    sync.WaitGroup
+	// These have a value for each manifest that is being loaded.
+	loadingServing, loadingFormer chan struct{}
 
 	mu    sync.Mutex // guards all below
 	sites map[string]*site
 	due   []string // apps whose timers have fired
+	// current is set once the sites follow all that was committed before this server started.
+	current bool
 }
-
-// maxLoading is how many manifests are loaded at a time: the index of a bundle may have 300,000 files.
-const maxLoading = 4
 
 // ledgerFile is a ledger on disk.
 type ledgerFile struct {
@@ -58,7 +57,8 @@ type ledgerFile struct {
 
 // New reads the ledgers of the former run. Nothing is served before Run.
 func New(o Options) *Keeper {
-	k := &Keeper{o: o, sites: make(map[string]*site), loading: make(chan struct{}, maxLoading), checks: make(chan struct{}, 1)}
+	k := &Keeper{o: o, sites: make(map[string]*site), checks: make(chan struct{}, 1),
+		loadingServing: make(chan struct{}, maxLoading), loadingFormer: make(chan struct{}, maxLoading)}
 	wholefile.Sweep(o.Folder)
 	entries, _ := os.ReadDir(o.Folder) // the first ledger makes the folder
 	for _, entry := range entries {
@@ -77,7 +77,6 @@ func (k *Keeper) Run(ctx context.Context) {
 	var before *spec.Cluster
 	catchingUp := k.o.Cluster.Store.Current()
 	for changes := k.o.Cluster.Store.Watch(ctx); ; {
-		witnessed := catchingUp == nil
 		select {
 		case _, open := <-changes:
 			if !open {
@@ -88,14 +87,15 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-k.checks:
 		}
 		if c := k.o.Cluster.State(); c.ID != "" {
-			k.follow(ctx, before, c, witnessed)
+			k.follow(ctx, before, c, catchingUp == nil)
 			before = c
 		}
 	}
 }
 
-// follow updates the sites that have changed, or all if before is nil. witnessed says that the changes have just happened.
-func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, witnessed bool) {
+// follow updates the sites that have changed, or all if before is nil. current says that c has all that was committed before this
+// server started.
+func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, current bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var names []string
@@ -111,9 +111,10 @@ func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, witnessed 
 	}
 	k.due = nil
 	var now time.Time
-	if witnessed {
+	if k.current { // so the changes have just happened
 		now = time.Now()
 	}
+	k.current = current
 	for _, name := range names {
 		app, s := c.Apps.Named(name), k.sites[name]
 		switch {
@@ -122,25 +123,27 @@ func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, witnessed 
 				s = &site{name: name, loads: make(map[string]*load)}
 				k.sites[name] = s
 			}
-			var missed bool
 			view := appView{c, app, k.o.Running(name)}
-			if s.ledger, missed = followApp(s.ledger, view, now); missed {
-				s.asks = maxAsks
-			}
+			s.ledger = followApp(s.ledger, view, now)
 			s.keep, s.lingers = app.Web.Assets.KeepTime(), view.isLingering()
 		case s != nil:
-			s.ledger, s.asks, s.lingers = api.AssetLedger{}, 0, false
+			s.ledger, s.lingers = api.AssetLedger{}, false
 		default:
 			continue
 		}
-		k.publish(s)
-		k.startWork(ctx, s)
+		k.startAsking(ctx, s)
+		k.publish(ctx, s)
 	}
 }
 
-// publish gives requests the site as it is now. The lock is held.
-func (k *Keeper) publish(s *site) {
+// publish gives requests the site as it is now, and starts the work that follows from it. The lock is held.
+func (k *Keeper) publish(ctx context.Context, s *site) {
 	t, dropped := s.settle(time.Now())
+	k.startLoads(ctx, s)
+	if !s.saving {
+		s.saving = true
+		k.work.Go(func() { k.saveLedger(s) })
+	}
 	if dropped > 0 {
 		k.counts.dropped.Add(uint64(dropped))
 		k.o.Logger.Warn("the assets of the oldest releases are dropped early, because there are too many", "app", s.name, "count", dropped)
@@ -162,41 +165,45 @@ func (k *Keeper) publish(s *site) {
 			k.mu.Lock()
 			defer k.mu.Unlock()
 			k.due = append(k.due, s.name)
-			signal(k.checks)
+			select {
+			case k.checks <- struct{}{}:
+			default:
+			}
 		})
 	}
 }
 
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+// saveLedger writes a ledger until its file is up to date, outside the lock: a disk may hang. It forgets a site that has no releases.
+func (k *Keeper) saveLedger(s *site) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for {
+		var text []byte
+		if len(s.ledger.Releases) > 0 {
+			text, _ = json.Marshal(ledgerFile{s.name, s.ledger}) // it has only texts, numbers and times
+		}
+		if slices.Equal(text, s.saved) {
+			break
+		}
+		k.mu.Unlock()
+		err := writeOrRemove(filepath.Join(k.o.Folder, foldername.Of(s.name)), text)
+		k.mu.Lock()
+		if err != nil { // the next change tries again, and a restart asks the peers
+			k.o.Logger.Warn("the list of releases whose assets are kept cannot be saved", "app", s.name, "err", err)
+			break
+		}
+		s.saved = text
+	}
+	if s.saving = false; len(s.ledger.Releases) == 0 {
+		delete(k.sites, s.name)
 	}
 }
 
-// save writes a ledger that has changed, or removes an empty one.
-func (k *Keeper) save(s *site) error {
-	k.mu.Lock()
-	file, saved := ledgerFile{s.name, s.ledger}, s.saved
-	k.mu.Unlock()
-	path := filepath.Join(k.o.Folder, foldername.Of(s.name))
-	text, err := json.Marshal(file)
-	switch {
-	case err != nil || slices.Equal(text, saved):
-		return err
-	case len(file.Releases) == 0:
-		if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-	default:
-		err = errors.Join(os.MkdirAll(k.o.Folder, 0o700), wholefile.Write(path, text, 0o600))
+func writeOrRemove(path string, text []byte) error {
+	if text == nil {
+		return os.RemoveAll(path)
 	}
-	if err == nil {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		s.saved = text
-	}
-	return err
+	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), wholefile.Write(path, text, 0o600))
 }
 
 // ListNeeded returns what the collector must leave: the chunks of loaded releases, and the whole bundles of the others.

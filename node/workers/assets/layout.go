@@ -1,6 +1,7 @@
 package assets
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -8,27 +9,6 @@ import (
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
-
-// framework says how to recognize a build, and which of its folders the framework's own server gives to everybody.
-type framework struct {
-	output  string   // the usual name of the build's folder
-	markers []string // patterns of files in it, one of which must exist
-	public  string
-	prefix  string // of URLs
-}
-
-// nextOutput is the build of Next.js, which also says where its URLs begin.
-const nextOutput = ".next"
-
-func frameworks() []framework {
-	return []framework{
-		{nextOutput, []string{"BUILD_ID"}, "static", "/_next/static"},
-		{".output", []string{"nitro.json"}, "public", "/"},                                           // Nuxt
-		{"build", []string{"client/_app/version.json", "client/*/_app/version.json"}, "client", "/"}, // SvelteKit
-		{"build", []string{"client/assets/manifest-*.js"}, "client", "/"},                            // React Router and Remix
-		{"dist", []string{"client/_astro/*"}, "client", "/"},                                         // Astro
-	}
-}
 
 // inBundle returns a path of the configuration relative to the top of its bundle.
 func inBundle(p string) (string, bool) {
@@ -51,7 +31,7 @@ func below(p, dir string) (string, bool) {
 
 // layoutOf returns what an app's own keys say. findBuilds has the rest.
 func layoutOf(app spec.App) api.AssetLayout {
-	layout := api.AssetLayout{Shared: app.Bundle.SharedPaths, Folders: make(map[string]string)}
+	layout := api.AssetLayout{Shared: app.Bundle.SharedPaths, Folders: make(map[string]string), NuxtBase: app.Env["NUXT_APP_BASE_URL"]}
 	if layout.Root, _ = inBundle(app.Web.Root); app.Serves() && layout.Root == "" {
 		layout.Root, _ = inBundle(app.Command[len(app.Command)-1])
 	}
@@ -66,14 +46,16 @@ func layoutOf(app spec.App) api.AssetLayout {
 // maxCommandWords is how many words of a command are taken for possible paths.
 const maxCommandWords = 12
 
-// findBuilds returns the folders that may hold the build which an app runs. Several apps can share a folder, and one with a password
-// must not have its scripts served by the other.
-func findBuilds(c *spec.Cluster, app spec.App) (builds []string) {
+// buildClaims are the folders that may hold the build which an app runs. The value is true where its command shows that.
+type buildClaims map[string]bool
+
+func claimBuilds(app spec.App) buildClaims {
+	claims := make(buildClaims)
 	dir, ok := inBundle(app.Dir)
 	if !ok || app.Serves() {
-		return nil
+		return claims
 	}
-	homes := []string{dir}
+	homes, sure := []string{dir}, []string{}
 	for _, word := range app.Command[:min(len(app.Command), maxCommandWords)] {
 		inside, ok := inBundle(word)
 		if !path.IsAbs(word) && !strings.HasPrefix(word, "-") {
@@ -83,53 +65,76 @@ func findBuilds(c *spec.Cluster, app spec.App) (builds []string) {
 			continue
 		}
 		homes = append(homes, inside, path.Dir(inside))
-		for at := inside; at != "."; at = path.Dir(at) { // the program is part of the build
-			builds = append(builds, at)
+		if found := serverEntry.FindStringSubmatch(inside); found != nil {
+			sure = append(sure, path.Clean(found[1]+found[2]))
 		}
 	}
-	alone := !hasRival(c, app)
+	claims[dir] = false
+	runsNext := slices.ContainsFunc(app.Command, func(word string) bool { return path.Base(word) == "next" })
 	for _, home := range homes {
-		for _, f := range frameworks() {
-			if alone || f.output == nextOutput && (runsNext(app) || strings.Contains("/"+home+"/", "/.next/standalone/")) {
-				builds = append(builds, path.Join(home, f.output))
+		for i := range frameworks {
+			output := frameworks[i].output
+			claims[path.Join(home, output)] = output == nextOutput && (runsNext || strings.Contains("/"+home+"/", "/.next/standalone/"))
+		}
+	}
+	for _, build := range sure {
+		claims[build] = true
+	}
+	return claims
+}
+
+// findBuilds returns the folders that may hold an app's build, and those that it leaves to other apps of its project. One with a password
+// must not have its scripts served by another.
+func findBuilds(c *spec.Cluster, app spec.App) (builds, contested []string) {
+	claims := claimBuilds(app)
+	if len(claims) == 0 {
+		return nil, nil
+	}
+	for _, rival := range listRivals(c, app) {
+		theirs, root := claimBuilds(rival), layoutOf(rival).Root
+		for dir, sure := range claims {
+			_, claimed := theirs[dir]
+			if _, holdsRoot := below(root, dir); !sure && (claimed || root != "" && holdsRoot) {
+				delete(claims, dir)
+				contested = append(contested, dir)
 			}
 		}
 	}
-	if alone {
-		builds = append(builds, dir)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(builds)))
+	slices.Sort(contested)
+	return slices.Sorted(maps.Keys(claims)), contested
 }
 
-func runsNext(app spec.App) bool {
-	return slices.ContainsFunc(app.Command, func(word string) bool { return path.Base(word) == "next" })
-}
-
-// hasRival reports whether another app in the same folder may be the one that serves pages.
-func hasRival(c *spec.Cluster, app spec.App) bool {
-	isRival := func(other spec.App) bool {
-		return other.Name != app.Name && other.Dir == app.Dir && other.Bundle.Project == app.Bundle.Project && !other.Serves() &&
-			(other.Web.HTTP() || runsNext(other))
+// listRivals returns the other apps of a project that have clients.
+func listRivals(c *spec.Cluster, app spec.App) (rivals []spec.App) {
+	add := func(other spec.App) {
+		hasClients := other.Web.HTTP() || other.Service.IsZero() && len(other.Addresses()) > 0 // a database serves no pages
+		if hasClients && other.Name != app.Name && !other.Bundle.IsZero() && other.Bundle.Project == app.Bundle.Project {
+			rivals = append(rivals, other)
+		}
 	}
 	if d, ok := c.Deploying(app.Name); ok { // its later apps may not exist yet
-		if slices.ContainsFunc(d.Items, func(item spec.Item) bool { return item.Want != nil && isRival(*item.Want) }) {
-			return true
+		for _, item := range d.Items {
+			if item.Want != nil {
+				add(*item.Want)
+			}
 		}
 	}
 	for _, other := range c.Apps.All() {
-		if isRival(other) {
-			return true
-		}
+		add(other)
 	}
-	return false
+	return rivals
 }
+
+// uncontested is the condition that no other app may be the one that runs a build.
+const uncontested = "no other app in its folder"
 
 // listConditions names the guards and the public folders of a site.
 func listConditions(app spec.App) (all []string) {
 	addGuards := func(place string, r spec.Rules) {
-		for key, count := range map[string]int{"allow": len(r.Allow), "deny": len(r.Deny), "basic_auth": len(r.Users)} {
-			if count > 0 {
-				all = append(all, key+" "+place)
+		// A list of denied addresses changes often, and keeps nothing private.
+		for key, set := range map[string]bool{"allow": len(r.Allow) > 0, "deny": slices.Contains(r.Deny, spec.Anybody), "basic_auth": len(r.Users) > 0} {
+			if set {
+				all = append(all, strings.TrimSpace(key+" "+place))
 			}
 		}
 	}

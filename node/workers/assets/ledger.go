@@ -36,8 +36,8 @@ func (v appView) isLingering() bool {
 	return slices.ContainsFunc(v.running, func(r uint64) bool { return r != v.app.Release && r != v.app.Rollout.Stable })
 }
 
-// listServing returns the releases that may have workers, the present one first. known spares the search for their builds.
-func listServing(v appView, known []api.AssetRelease) (serving []api.AssetRelease) {
+// listServing returns the releases that may have workers, the present one first.
+func listServing(v appView) (serving []api.AssetRelease) {
 	apps := []spec.App{v.app}
 	for _, past := range slices.Backward(v.c.History[v.app.Name]) {
 		if r := past.App.Release; (r == v.app.Rollout.Stable || slices.Contains(v.running, r)) && !past.App.Bundle.IsZero() {
@@ -46,44 +46,50 @@ func listServing(v appView, known []api.AssetRelease) (serving []api.AssetReleas
 	}
 	for _, a := range apps {
 		r := api.AssetRelease{Release: a.Release, Bundle: a.Bundle.Name, Layout: layoutOf(a), Conditions: listConditions(a)}
-		if i := slices.IndexFunc(known, func(k api.AssetRelease) bool { return k.Release == r.Release && k.Bundle == r.Bundle }); i >= 0 {
-			r.Layout.Builds = known[i].Layout.Builds
-		} else {
-			r.Layout.Builds = findBuilds(v.c, a)
+		var contested []string
+		if r.Layout.Builds, contested = findBuilds(v.c, a); len(contested) == 0 {
+			r.Conditions = append(r.Conditions, uncontested)
 		}
 		serving = append(serving, r)
 	}
 	return serving
 }
 
-// followApp returns a ledger as an app is now. now is zero if this server may have been away since the last call. missed reports
-// that other servers know more.
-func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedger, missed bool) {
+// followApp returns a ledger as an app is now. now is zero if this server may have been away since the last call.
+func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedger) {
 	c, app := v.c, v.app
 	if l.Created != app.Created {
 		l = api.AssetLedger{}
 	}
-	next = api.AssetLedger{Created: app.Created, Seen: max(app.Newest, app.Release), Releases: listServing(v, l.Releases)}
-	seen := l.Seen
+	next = api.AssetLedger{Created: app.Created, Seen: max(app.Newest, app.Release), Releases: listServing(v),
+		Incomplete: l.Incomplete, Forgotten: l.Forgotten}
+	for _, past := range c.History[app.Name] { // this server may have been away while the feature was off
+		if past.App.Web.Assets.KeepTime() == 0 && past.Refused == "" {
+			next.Forgotten = max(next.Forgotten, past.App.Release)
+		}
+	}
+	known := max(l.Seen, next.Forgotten)
+	seen := known
 	for _, r := range next.Releases {
-		if r.Release > l.Seen {
+		if r.Release > known {
 			seen++
 		}
 	}
-	missed = seen < next.Seen
+	missed := seen < next.Seen
 	for _, r := range l.Releases {
 		switch {
-		case hasRelease(next.Releases, r):
+		case hasRelease(next.Releases, r), r.Release <= next.Forgotten:
 			continue
 		case !isServing(r):
-		case now.IsZero():
+		case now.IsZero() || missed:
 			r.Ended, missed = guessEnd(c, app, r.Release), true
 		default:
 			r.Ended = now
 		}
 		next.Releases = append(next.Releases, r)
 	}
-	return next, missed
+	next.Incomplete = next.Incomplete || missed
+	return next
 }
 
 func hasRelease(all []api.AssetRelease, r api.AssetRelease) bool {
@@ -109,9 +115,10 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 	}
 	l.Releases = slices.Clone(l.Releases)
 	for _, r := range peer.Releases {
-		if r.Ended = now.Add(min(cmp.Or(r.Ended, peerNow).Sub(peerNow), 0)); r.Release > l.Seen { // it will come here too
+		if r.Release > l.Seen || r.Release <= max(l.Forgotten, peer.Forgotten) || isServing(r) && peer.Seen < l.Seen { // one of us is behind
 			continue
 		}
+		r.Ended = now.Add(min(cmp.Or(r.Ended, peerNow).Sub(peerNow), 0))
 		key := keyOf(r)
 		switch i := slices.IndexFunc(l.Releases, func(own api.AssetRelease) bool { return keyOf(own) == key }); {
 		case i < 0:
@@ -123,16 +130,20 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 	return l
 }
 
+// listGivenUp returns the conditions of a release that the present one does not have.
+func listGivenUp(had, has []string) []string {
+	return slices.DeleteFunc(slices.Clone(had), func(condition string) bool { return slices.Contains(has, condition) })
+}
+
 // dropOutdated orders releases, and removes those whose time is over or whose conditions the newest one has given up.
 func dropOutdated(releases []api.AssetRelease, keep time.Duration, now time.Time) []api.AssetRelease {
 	var serving, former []api.AssetRelease
 	for _, r := range releases {
-		isGivenUp := func(condition string) bool { return !slices.Contains(releases[0].Conditions, condition) }
 		switch {
 		case hasRelease(serving, r):
 		case isServing(r):
 			serving = append(serving, r)
-		case now.Before(r.Ended.Add(keep)) && !slices.ContainsFunc(r.Conditions, isGivenUp):
+		case now.Before(r.Ended.Add(keep)) && len(listGivenUp(r.Conditions, releases[0].Conditions)) == 0:
 			former = append(former, r)
 		}
 	}

@@ -3,6 +3,7 @@ package assets
 import (
 	"cmp"
 	"context"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -30,6 +31,40 @@ type assetFile struct {
 	span
 	url       string
 	immutable bool
+}
+
+// rule gives the files of a folder their URLs.
+type rule struct {
+	prefix, dir string
+	kind        ruleKind
+}
+
+type ruleKind int
+
+const (
+	rootRule ruleKind = iota
+	namedRule
+	frameworkRule
+)
+
+// listRules returns the public folders of a bundle. Those that the user has named come first.
+func listRules(ctx context.Context, b *openBundle, layout api.AssetLayout) (rules []rule, err error) {
+	for _, prefix := range slices.Sorted(maps.Keys(layout.Folders)) {
+		rules = append(rules, rule{prefix, layout.Folders[prefix], namedRule})
+	}
+	if layout.Root != "" {
+		rules = append(rules, rule{"/", layout.Root, rootRule})
+	}
+	for _, found := range recognizeBuilds(b.index, layout.Builds) {
+		prefixes, err := found.readPrefixes(ctx, b, layout)
+		if err != nil {
+			return nil, err
+		}
+		for _, prefix := range prefixes {
+			rules = append(rules, rule{prefix, path.Join(found.dir, found.public), frameworkRule})
+		}
+	}
+	return rules, nil
 }
 
 func loadManifest(ctx context.Context, chunks Chunks, r api.AssetRelease) (*manifest, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -87,6 +88,7 @@ func clusterOf(apps ...spec.App) *spec.Cluster {
 func TestWhatIsPublic(t *testing.T) {
 	const next = ".next/BUILD_ID .next/static/chunks/app/[id]/page.js .next/static/a.js.map .next/server/chunks/0a1b2c3d.js "
 	const nextURL = "/_next/static/chunks/app/[id]/page.js"
+	const router = "build/client/assets/manifest-a0540b0f.js"
 	withRoot := func(a *spec.App) { a.Web.Root = spec.InRelease + "/dist" }
 	withFolder := func(prefix, dir string) func(*spec.App) {
 		return func(a *spec.App) { a.Web.Assets.Folders = map[string]string{prefix: spec.InRelease + "/" + dir} }
@@ -108,10 +110,19 @@ func TestWhatIsPublic(t *testing.T) {
 			files: "dist/client/_astro/a.js", want: "/shop/_astro/a.js"},
 		"SvelteKit with a base": {command: "node build", files: "build/client/shop/_app/version.json build/client/shop/_app/immutable/a.js",
 			want: "/shop/_app/immutable/a.js"},
+		"Nuxt with a base": {command: "npm start", want: "/shop/_nuxt/a.js",
+			files: `.output/nitro.json .output/public/_nuxt/a.js .output/server/chunks/nitro/nitro.mjs="baseURL":"/shop/","buildId":"9"`},
+		"Astro with a base": {command: "node @dist/server/entry.mjs", rival: "node @api.js", want: "/shop/_astro/a.js",
+			files: `dist/client/_astro/a.js dist/server/chunks/server_V.mjs="base":"/shop","a":{"options":{"base":"/tmp"}}`},
+		"React Router with a base": {command: "npm start", want: "/shop/assets/manifest-a0540b0f.js",
+			files: `build/client/assets/manifest-a0540b0f.js="url":"/shop/assets/manifest-a0540b0f.js"`},
+		"an API in the build of another app":    {command: "node @build/api.js", rival: "node build", files: router},
+		"an API beside a static build":          {command: "node @api.js", rival: "meshnode serve -here @build/client", files: router},
 		"a folder that only looks like a build": {command: "node @build/index.js", files: "build/index.js build/client/assets/a-0a1b2c3d.js"},
 		"root": {command: "node @a.js", change: withRoot, want: "/a/index-abcdefgh.js /a/index-xY_-z3Qk.css /a/logo-DxK3a9_f.svg /main.3f9a8.chunk.js",
 			files: "dist/a/index-xY_-z3Qk.css dist/a/index-abcdefgh.js dist/a/logo-DxK3a9_f.svg dist/main.3f9a8.chunk.js dist/sw.js " +
 				"dist/js/settings.js dist/js/jquery-3.7.1.min.js dist/a/IMG_20260101.jpg dist/a/offer-0a1b2c3d.pdf dist/img/id-0a1b2c3d.jpg " +
+				"dist/js/html2canvas.min.js dist/js/admin-v2.js dist/js/OpenSans.woff2 dist/a/IMG_1234.jpg dist/a/customers2024.json " +
 				"dist/.private/a-0a1b2c3d.js dist2/a-0a1b2c3d.js"},
 		"a named folder": {command: "node @a.js", change: withFolder("/s", "out"), want: "/s/a.js /s/m/b.0a1b2c3d.png",
 			files: "out/a.js out/m/b.0a1b2c3d.png out/photo.png out/a.html out/a.js.map out/a.js.map.gz out/ecosystem.config.js"},
@@ -128,7 +139,7 @@ func TestWhatIsPublic(t *testing.T) {
 			if c.rival != "" {
 				all = clusterOf(app, siteApp("other", c.rival))
 			}
-			m, err := loadManifest(t.Context(), chunks, listServing(appView{c: all, app: app}, nil)[0])
+			m, err := loadManifest(t.Context(), chunks, listServing(appView{c: all, app: app})[0])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -215,12 +226,13 @@ func TestReport(t *testing.T) {
 		former, app := siteApp("web", "npm start"), siteApp("web", "npm start")
 		former.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, c.former, "old"))
 		app.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, "", c.key), ".next/static/css/a.css",
-			"admin/dist/a-0a1b2c3d.js", "admin/dist/server/a-0a1b2c3d.js", "lib/settings.js", "db/20260101120000-add.js", "lib/oauth2client.js")
+			"admin/dist/assets/a-0a1b2c3d.js", "admin/dist/server/a-0a1b2c3d.js", "lib/settings.js", "db/20260101120000-add.js", "lib/oauth2client.js",
+			"api/index.js", "api/chunk-ABCD2345.js")
 		all := clusterOf(app)
 		all.History = map[string][]spec.Past{"web": {{App: former}}}
 		r, err := makeReport(t.Context(), chunks, all, app)
 		if err != nil || r.ActionsKeyChanged != c.changed || !slices.Equal(r.Prefixes, []string{"/_next/static/"}) ||
-			!slices.Equal(r.Unlisted, []string{"admin/dist"}) {
+			!maps.Equal(r.Unlisted, map[string]string{"/assets": "admin/dist/assets"}) {
 			t.Errorf("%+v: %+v, %v", c, r, err)
 		}
 	}

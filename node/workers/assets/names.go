@@ -22,16 +22,17 @@ func cutImmutableFolder(url string) (prefix string, ok bool) {
 	return "", false
 }
 
-// hashPattern finds what may be a hash before the endings of a name: eight characters of base64url as Rollup writes them, a longer
-// word, or a few hexadecimal digits.
-var hashPattern = regexp.MustCompile(`(?:^|[-._~])([\w-]{8}|[0-9A-Za-z]{9,64}|[0-9a-f]{5,7})(?:\.(?:chunk|bundle|min|esm|module|entry))*\.\w+$`)
+// hashPattern finds what may be a hash before the endings of a name: eight characters of base64url as Rollup writes them, hexadecimal
+// digits, or a long word. The first group is the separator, which a name that is only a hash lacks.
+var hashPattern = regexp.MustCompile(
+	`(^|[-._~])([\w-]{8}|[0-9a-f]{5,64}|[0-9A-Za-z]{16,64})(?:\.(?:chunk|bundle|min|esm|module|entry))*\.\w+$`)
 
 // hashLevel says how sure it is that a name holds a hash.
 type hashLevel int
 
 const (
 	noHash       hashLevel = iota
-	possibleHash           // one of a thousand hashes of Rollup looks like a word
+	possibleHash           // like admin-v2.js. One of a thousand hashes of Rollup looks like a word too
 	likelyHash
 )
 
@@ -41,7 +42,7 @@ func rateHash(name string) hashLevel {
 		return noHash
 	}
 	var digits, upper, lower int
-	for _, c := range found[1] {
+	for _, c := range found[2] {
 		switch {
 		case c >= '0' && c <= '9':
 			digits++
@@ -51,10 +52,13 @@ func rateHash(name string) hashLevel {
 			lower++
 		}
 	}
+	size := len(found[2])
+	// Digits alone are the date of a photo, but hardly that of a script.
+	isRandom := digits > 0 && (upper+lower > 0 || files.IsPageCode(name)) || size == 8 && upper >= 2
 	switch {
-	case digits > 0 && upper+lower > 0, upper >= 2 && len(found[1]) == 8, digits > 0 && files.IsPageCode(name):
+	case isRandom && (found[1] != "" || size >= 16):
 		return likelyHash
-	case len(found[1]) == 8:
+	case size == 8:
 		return possibleHash
 	}
 	return noHash

@@ -8,13 +8,17 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
 
-// maxReported is how many prefixes, and how many unlisted folders, a report names.
-const maxReported = 3
+const (
+	// maxReported is how many prefixes, and how many unlisted folders, a report names.
+	maxReported   = 3
+	maxReportTime = 10 * time.Second
+)
 
 // Routes are the operations that this package answers for operators.
 func (k *Keeper) Routes() []api.Route {
@@ -23,7 +27,7 @@ func (k *Keeper) Routes() []api.Route {
 		if !c.Apps.Has(r.App) {
 			return api.AssetReport{}, api.Errorf(api.CodeNotFound, "see: meshnode list", "there is no app %s", r.App)
 		}
-		ctx, cancel := context.WithTimeout(ctx, maxFetchTime)
+		ctx, cancel := context.WithTimeout(ctx, maxReportTime)
 		defer cancel()
 		report, err := makeReport(ctx, k.o.Chunks, c, c.Apps.Named(r.App))
 		if err != nil {
@@ -43,27 +47,61 @@ func makeReport(ctx context.Context, chunks Chunks, c *spec.Cluster, app spec.Ap
 	if err != nil {
 		return report, err
 	}
-	layout := layoutOf(app)
-	layout.Builds = findBuilds(c, app)
+	layout, scripts := layoutOf(app), listScripts(app)
+	var contested []string
+	layout.Builds, contested = findBuilds(c, app)
 	rules, err := listRules(ctx, b, layout)
 	if err != nil {
 		return report, err
 	}
-	m, builds := newManifest(b, rules, layout.Shared), recognizeBuilds(b.index, layout)
+	m, builds := newManifest(b, rules, layout.Shared), recognizeBuilds(b.index, layout.Builds)
 	report.Prefixes, report.Files, report.Omitted = listPrefixes(m), len(m.files), m.omitted
-	if !app.Serves() {
-		report.Unlisted = findUnlisted(b, rules, builds)
+	if others := recognizeBuilds(b.index, contested); len(others) > 0 && len(m.files) == 0 && !isSureOfAnother(c, app, others[0]) {
+		prefixes, err := others[0].readPrefixes(ctx, b, layout)
+		if err != nil {
+			return report, err
+		}
+		report.Unlisted = map[string]string{prefixes[0]: path.Join(others[0].dir, others[0].public)}
+	} else if !app.Serves() {
+		report.Unlisted = findUnlisted(b, rules, append(others, builds...), scripts)
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(app.Web.Assets.Folders)) {
 		isBelow := func(f assetFile) bool { return strings.HasPrefix(f.url, strings.TrimSuffix(prefix, "/")+"/") }
-		if _, deployed := layout.Folders[prefix]; !deployed || !slices.ContainsFunc(m.files, isBelow) {
+		if dir, deployed := layout.Folders[prefix]; !deployed || !slices.ContainsFunc(m.files, isBelow) {
 			report.EmptyPrefixes = append(report.EmptyPrefixes, prefix)
+		} else if holdsAny(dir, scripts) {
+			report.ProgramPrefixes = append(report.ProgramPrefixes, prefix)
 		}
 	}
 	if former, ok := c.Served(app.Name); ok && !former.App.Bundle.IsZero() && former.App.Bundle.Name != app.Bundle.Name {
+		report.GivenUp = listGivenUp(listConditions(former.App), listConditions(app))
 		report.ActionsKeyChanged = hasOtherActionsKey(ctx, b, builds, former.App.Bundle.Name)
 	}
 	return report, nil
+}
+
+// isSureOfAnother reports whether a build is known to be that of another app.
+func isSureOfAnother(c *spec.Cluster, app spec.App, b build) bool {
+	return slices.ContainsFunc(listRivals(c, app), func(rival spec.App) bool {
+		return claimBuilds(rival)[b.dir] || layoutOf(rival).Root == path.Join(b.dir, b.public)
+	})
+}
+
+// listScripts returns the files of the bundle that an app's command names.
+func listScripts(app spec.App) (scripts []string) {
+	for _, word := range app.Command {
+		if inside, ok := inBundle(word); ok && !app.Serves() {
+			scripts = append(scripts, inside)
+		}
+	}
+	return scripts
+}
+
+func holdsAny(dir string, files []string) bool {
+	return slices.ContainsFunc(files, func(file string) bool {
+		_, inside := below(file, dir)
+		return inside
+	})
 }
 
 // listPrefixes returns the folders of URLs that have assets, without those inside another.
@@ -103,27 +141,30 @@ func keepOutermost(folders []string) []string {
 // notForBrowsers matches folders that hold packages or server code. A hint must not talk anybody into publishing them.
 var notForBrowsers = regexp.MustCompile(`(^|/)(\.[^/]*|node_modules|vendor|server|ssr|migrations|tests?|coverage)/`)
 
-// namedWithHash is stricter than rateHash, because a hint about lib/oauth2client.js would come with every deploy.
-var namedWithHash = regexp.MustCompile(`[^/][-.]([\w-]{8}|[0-9a-f]{9,64})(\.chunk)?\.(js|css)$`)
+// webRoot matches the beginning of a folder that its URL usually lacks.
+var webRoot = regexp.MustCompile(`^(.*/)?(public|dist|build|client|out|www|browser)(/|$)`)
 
-// findUnlisted returns the folders with hashed scripts or styles that no rule covers.
-func findUnlisted(b *openBundle, rules []rule, builds []build) []string {
-	found := make(map[string]bool)
+// findUnlisted returns the innermost folders with hashed scripts or styles that no rule covers, by their likely prefixes. One with an
+// index.js or the app's script is taken for server code.
+func findUnlisted(b *openBundle, rules []rule, builds []build, scripts []string) map[string]string {
+	hashed := make(map[string]bool)
 	for file := range b.regularFiles() {
-		dir := path.Dir(file)
-		if dir == "." || strings.Contains(file, "node_modules/") || isCovered(rules, file) || !namedWithHash.MatchString(file) {
-			continue
-		}
 		inBuild := slices.ContainsFunc(builds, func(found build) bool { return found.dir == "." || spec.Within(file, found.dir) })
-		if !inBuild && !notForBrowsers.MatchString(file) && rateHash(file) == likelyHash {
-			found[dir+"/"] = true
+		switch ending := path.Ext(file); {
+		case strings.Contains(file, "node_modules/") || inBuild || isCovered(rules, file):
+		case path.Base(file) == "index.js" || path.Base(file) == "index.mjs":
+			scripts = append(scripts, file)
+		case (ending == ".js" || ending == ".css") && !notForBrowsers.MatchString(file) && rateHash(file) == likelyHash:
+			hashed[path.Dir(file)] = true
 		}
 	}
-	outer := keepOutermost(slices.Collect(maps.Keys(found)))
-	for i := range outer {
-		outer[i] = strings.TrimSuffix(outer[i], "/")
+	found, dirs := make(map[string]string), slices.Sorted(maps.Keys(hashed))
+	for _, dir := range dirs {
+		if len(found) < maxReported && dir != "." && !holdsAny(dir, scripts) && !holdsAny(dir, dirs) {
+			found["/"+webRoot.ReplaceAllString(dir, "")] = dir
+		}
 	}
-	return outer[:min(len(outer), maxReported)]
+	return found
 }
 
 // actionsManifest is server/server-reference-manifest.json of a build of Next.js.

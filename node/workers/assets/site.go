@@ -1,7 +1,7 @@
 package assets
 
 import (
-	"maps"
+	"context"
 	"slices"
 	"time"
 
@@ -24,8 +24,8 @@ type site struct {
 	lingers bool             // see appView.isLingering
 	saved   []byte           // what the ledger's file holds
 
-	timer *time.Timer
-	wake  chan struct{} // not nil while a goroutine works for the site
+	saving bool // a goroutine writes it
+	timer  *time.Timer
 }
 
 // load is how far a release is here.
@@ -33,6 +33,8 @@ type load struct {
 	manifest *manifest
 	failed   bool // requests do not wait for it any more
 	fetched  bool // the chunks of its assets are on this server
+	// cancel is not nil while a goroutine works for it.
+	cancel context.CancelFunc
 }
 
 // needsManifests reports whether there is anything to compare.
@@ -42,35 +44,51 @@ func (s *site) needsManifests() bool { return len(s.ledger.Releases) > 1 }
 func (s *site) settle(now time.Time) (t *table, dropped int) {
 	t = &table{replaced: make(chan struct{}), pending: s.asks > maxAsks-awaitedAsks}
 	var kept []api.AssetRelease
-	var formers, files int
-	var bytes int64
-	loading := false
+	var budget formerBudget
+	loads, loading := make(map[string]*load), false
 	for _, r := range dropOutdated(s.ledger.Releases, s.keep, now) {
+		if len(listGivenUp(r.Conditions, s.ledger.Releases[0].Conditions)) > 0 { // it still serves, but nothing of it is public any more
+			t.serving, kept = append(t.serving, &manifest{}), append(kept, r)
+			continue
+		}
 		l := s.loadOf(r)
 		if !isServing(r) {
-			if l.manifest != nil && !l.manifest.trimmed && t.unloaded == 0 {
+			if l.manifest != nil && !l.manifest.trimmed && !loading {
 				l.manifest = l.manifest.trim(slices.Concat(t.serving, t.former))
 			}
 			if l.manifest != nil && len(l.manifest.files) == 0 {
 				continue
 			}
-			if formers++; l.manifest != nil {
-				files, bytes = files+len(l.manifest.files), bytes+l.manifest.countBytes()
-			}
-			if formers > maxFormerReleases || formers > 1 && (files > maxFormerFiles || bytes > maxFormerBytes) {
+			if !budget.take(l.manifest) {
 				dropped++
 				continue
 			}
 		}
 		t.add(r, l.manifest)
-		kept, loading = append(kept, r), loading || l.manifest == nil && !l.failed
+		kept, loads[keyOf(r)], loading = append(kept, r), l, loading || l.manifest == nil && !l.failed
 	}
-	s.ledger.Releases = kept
+	for key, l := range s.loads {
+		if loads[key] == nil && l.cancel != nil {
+			l.cancel()
+		}
+	}
+	s.ledger.Releases, s.loads = kept, loads
 	t.pending = t.pending || loading && s.needsManifests()
-	maps.DeleteFunc(s.loads, func(key string, _ *load) bool {
-		return !slices.ContainsFunc(kept, func(r api.AssetRelease) bool { return keyOf(r) == key })
-	})
 	return t, dropped
+}
+
+// formerBudget counts former releases against the limits.
+type formerBudget struct {
+	releases, files int
+	bytes           int64
+}
+
+// take reports whether there is room for a release. The first always fits: a rollback needs its chunks too.
+func (b *formerBudget) take(m *manifest) bool {
+	if b.releases++; m != nil && m.trimmed {
+		b.files, b.bytes = b.files+len(m.files), b.bytes+m.countBytes()
+	}
+	return b.releases == 1 || b.releases <= maxFormerReleases && b.files <= maxFormerFiles && b.bytes <= maxFormerBytes
 }
 
 func (t *table) add(r api.AssetRelease, m *manifest) {
@@ -87,9 +105,14 @@ func (t *table) add(r api.AssetRelease, m *manifest) {
 // loadOf returns the load of a release. It begins again if a trimmed release has come back.
 func (s *site) loadOf(r api.AssetRelease) *load {
 	key := keyOf(r)
-	if l := s.loads[key]; l == nil || isServing(r) && l.manifest != nil && l.manifest.trimmed {
-		s.loads[key] = &load{}
+	l := s.loads[key]
+	if l != nil && (!isServing(r) || l.manifest == nil || !l.manifest.trimmed) {
+		return l
 	}
+	if l != nil && l.cancel != nil {
+		l.cancel()
+	}
+	s.loads[key] = &load{}
 	return s.loads[key]
 }
 

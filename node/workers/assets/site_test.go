@@ -39,9 +39,9 @@ func (l *timeline) propose(rolling bool) {
 }
 
 func (l *timeline) follow() (t *table, missed bool, dropped int) {
-	l.ledger, missed = followApp(l.ledger, l.view, l.now)
+	l.ledger = followApp(l.ledger, l.view, l.now)
 	t, dropped = l.load()
-	return t, missed, dropped
+	return t, l.ledger.Incomplete, dropped
 }
 
 func (l *timeline) load() (*table, int) {
@@ -97,8 +97,7 @@ func TestServerThatWasAwayLearnsWhenACanaryEnded(t *testing.T) {
 	present.follow()
 
 	away.view, away.now = present.view, present.now.Add(30*time.Minute)
-	var missed bool
-	if away.ledger, missed = followApp(away.ledger, away.view, time.Time{}); !missed {
+	if away.ledger = followApp(away.ledger, away.view, time.Time{}); !away.ledger.Incomplete {
 		t.Error("it does not ask its peers")
 	}
 	table, _ := away.load()
@@ -148,4 +147,31 @@ func TestSiteWithOneReleaseAllocatesNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(10, func() { k.Look(app, path) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
+}
+
+func TestCorrectionPublishesNothingWhileItRollsOut(t *testing.T) {
+	l := newTimeline()
+	l.view.app.Web.Assets.Folders = map[string]string{"/": spec.InRelease + "/dist"}
+	l.propose(false)
+	l.follow()
+	l.propose(true)
+	l.view.app.Web.Assets.Folders = map[string]string{"/": spec.InRelease + "/dist/client"}
+	table, _, _ := l.follow()
+	expectAnswered(t, "during the rollout", table, 2, "vendor")
+}
+
+func TestServerThatWasAwayForgetsWhatWasTurnedOff(t *testing.T) {
+	l := newTimeline()
+	l.propose(false)
+	l.follow()
+	stale := l.ledger
+	l.propose(false)
+	l.view.app.Web.Assets.Keep = -1
+	l.propose(false)
+	l.view.app.Web.Assets.Keep = 0
+	l.follow()
+	stale.Releases[0].Ended = l.now
+	l.ledger = mergeLedger(l.ledger, stale, l.now, l.now)
+	table, _ := l.load()
+	expectAnswered(t, "when it is on again", table)
 }

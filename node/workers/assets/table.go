@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"net/url"
+	"slices"
 	"time"
 
 	"meshnode/node/bundle"
@@ -15,9 +16,8 @@ import (
 )
 
 const (
-	// maxWait is how long a request waits for a manifest, and maxFetchTime how long for the chunks of its file.
-	maxWait      = 3 * time.Second
-	maxFetchTime = 10 * time.Second
+	// maxWait is how long a request waits for a manifest, and again for the chunks of its file.
+	maxWait = 3 * time.Second
 	// maxWaiting is how many requests may wait for either on this server.
 	maxWaiting = 1024
 )
@@ -70,32 +70,41 @@ func (k *Keeper) tableOf(app string) *table {
 }
 
 // Look implements files.Assets. It allocates nothing for a site that has one release, or for a path without an ending.
-func (k *Keeper) Look(app string, path []byte) (has, sure bool) {
+func (k *Keeper) Look(app string, path []byte) bool {
 	if bytes.IndexByte(path, '.') < 0 {
-		return false, true
+		return false
 	}
 	t := k.tableOf(app)
 	if t == nil || t.isIdle() {
-		return false, true
+		return false
 	}
 	decoded, err := url.PathUnescape(string(path))
-	if err != nil {
-		return false, true
-	}
-	return t.look(decoded)
+	has, sure := t.look(decoded)
+	return err == nil && (has || !sure)
 }
 
-// Find implements files.Assets.
+// Find implements files.Assets. It fetches the file's chunks, so that the app can still be asked if they do not arrive.
 func (k *Keeper) Find(app, path string) bool {
+	decoded, err := url.PathUnescape(path)
+	if err != nil {
+		return false
+	}
+	m, f := k.awaitFile(app, decoded)
+	return m != nil && k.fetchForRequest(context.Background(), k.o.Chunks.Missing(m.pieces.holding(f.span).names())) == nil
+}
+
+// awaitFile returns the asset that must answer for a path, or nil.
+func (k *Keeper) awaitFile(app, path string) (*manifest, *assetFile) {
 	var limit <-chan time.Time
-	for {
-		t := k.tableOf(app)
-		if has, sure := k.Look(app, []byte(path)); sure || t == nil {
-			return has
+	for t := k.tableOf(app); t != nil; t = k.tableOf(app) {
+		if has, sure := t.look(path); has {
+			return t.find(path)
+		} else if sure {
+			break
 		}
 		if limit == nil {
 			if limit = time.After(maxWait); !k.beginWaiting() {
-				return false
+				break
 			}
 			defer k.waiting.Add(-1)
 		}
@@ -103,9 +112,10 @@ func (k *Keeper) Find(app, path string) bool {
 		case <-t.replaced:
 		case <-limit:
 			k.counts.failed.Add(1)
-			return false
+			return nil, nil
 		}
 	}
+	return nil, nil
 }
 
 // beginWaiting counts a request that waits, and reports whether there is room for it.
@@ -118,7 +128,7 @@ func (k *Keeper) beginWaiting() bool {
 	return false
 }
 
-// Open implements files.Assets. All chunks are here before it returns, so that a failure gets a status and no cut-off body.
+// Open implements files.Assets.
 func (k *Keeper) Open(ctx context.Context, app, path string) (files.Asset, error) {
 	t := k.tableOf(app)
 	if t == nil {
@@ -129,9 +139,6 @@ func (k *Keeper) Open(ctx context.Context, app, path string) (files.Asset, error
 		return files.Asset{}, fs.ErrNotExist
 	}
 	needed := m.pieces.holding(f.span)
-	if err := k.fetchForRequest(ctx, k.o.Chunks.Missing(needed.names())); err != nil {
-		return files.Asset{}, err
-	}
 	read := func(name bundle.Name) ([]byte, error) {
 		data, err := k.o.Chunks.Read(name)
 		if err != nil && k.fetchForRequest(ctx, []bundle.Name{name}) == nil { // the disk had damaged it
@@ -140,8 +147,16 @@ func (k *Keeper) Open(ctx context.Context, app, path string) (files.Asset, error
 		return data, err
 	}
 	k.counts.served.Add(1)
-	return files.Asset{Content: io.NewSectionReader(&contentReader{pieces: needed, read: read}, f.offset, f.size),
-		Tag: fmt.Sprintf("%x-%x", m.bundle[:8], f.offset), Immutable: f.immutable}, nil
+	asset := files.Asset{Content: io.NewSectionReader(&contentReader{pieces: needed, read: read}, f.offset, f.size),
+		Tag: fmt.Sprintf("%x-%x", m.bundle[:8], f.offset)}
+	switch { // never "public": a shared cache must not keep what a password guards
+	case !f.immutable:
+	case slices.Contains(t.serving, m): // the app will soon send it with its own headers, such as those for CORS
+		asset.Caching = "max-age=60"
+	default:
+		asset.Caching = "max-age=31536000, immutable"
+	}
+	return asset, nil
 }
 
 func (k *Keeper) fetchForRequest(ctx context.Context, names []bundle.Name) error {
@@ -152,7 +167,7 @@ func (k *Keeper) fetchForRequest(ctx context.Context, names []bundle.Name) error
 		return errors.New("too many requests wait for assets")
 	}
 	defer k.waiting.Add(-1)
-	ctx, cancel := context.WithTimeout(ctx, maxFetchTime)
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	err := k.o.Chunks.Fetch(ctx, names)
 	if err != nil {
