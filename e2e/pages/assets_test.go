@@ -1,11 +1,13 @@
 package pages
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -61,6 +63,27 @@ func TestEveryServerKeepsManyReleases(t *testing.T) {
 	s.nodes[1].Must("upgrade", fixture.Another(t, "meshnode-next"))
 	for _, n := range append(s.nodes, s.join(), s.join("-no-workers")) {
 		s.expectScripts(n, versions...)
+	}
+}
+
+func TestUpgradeLosesNoScript(t *testing.T) {
+	s := newShop(t, 1, programKeys)
+	s.release("1")
+	s.release("2")
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	s.client = s.lab.Client(true)
+	for range 4 {
+		clients.Go(func() {
+			for ctx.Err() == nil && !t.Failed() {
+				s.expectScripts(s.N, "1")
+			}
+		})
+	}
+	for i := range 4 {
+		s.N.Must("upgrade", fixture.Another(t, fmt.Sprint("meshnode-", i)))
 	}
 }
 

@@ -42,46 +42,57 @@ func sayKeptAssets(ctx context.Context, c *console, client *api.Client, p projec
 
 // describeAssets turns a report into lines. isNew says that the deploy has brought other files.
 func describeAssets(app spec.App, r api.AssetReport, isNew bool) (lines []string) {
-	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	prefixes := strings.Join(r.Prefixes, ", ")
+	lose := fmt.Sprintf("warning: %s: open pages lose their files in %s at a deploy", app.Name, prefixes)
 	switch {
 	case r.Files == 0 || r.KeepSeconds == 0:
 	case app.AsksPassword():
-		add("warning: %s: open pages lose their files in %s at a deploy, because its workers ask for the password; use basic_auth", app.Name, prefixes)
+		lines = append(lines, lose+", because its workers ask for the password; use basic_auth")
 	case app.Web.TLS == spec.TLSPassthrough:
-		add("warning: %s: open pages lose their files in %s at a deploy, because tls: passthrough hides the requests", app.Name, prefixes)
+		lines = append(lines, lose+", because tls: passthrough hides the requests")
 	case !app.Web.HTTP():
-		add("warning: %s: open pages lose their files in %s at a deploy; to keep them, set hosts or protocol: http", app.Name, prefixes)
+		lines = append(lines, lose+"; to keep them, set hosts or protocol: http")
 	default:
-		add("%s: open pages keep their files in %s for %s after a deploy, from up to %d former releases", app.Name, prefixes,
-			formatKeepTime(r.KeepSeconds), r.MaxReleases)
+		lines = append(lines, fmt.Sprintf("%s: open pages keep their files in %s for %s after a deploy, from up to %d former releases",
+			app.Name, prefixes, formatKeepTime(r.KeepSeconds), r.MaxReleases))
 	}
 	if r.KeepSeconds > 0 && app.Web.HTTP() {
-		for _, prefix := range r.EmptyPrefixes {
-			add("warning: %s: the folder for %s in assets has no deployed script, style or font; check its path", app.Name, prefix)
-		}
-		for _, prefix := range r.ProgramPrefixes {
-			add("warning: %s: the folder for %s in assets holds its own program, which everybody can then read; name a folder of browser files", app.Name, prefix)
-		}
-		for _, prefix := range slices.Sorted(maps.Keys(r.Unlisted)) {
-			add("%s: open pages lose their hashed files at a deploy; if this app serves them to everybody, name them with their URL prefix, like "+
-				"assets: { %s: %s }", app.Name, api.Word(prefix), relativeToApp(app, r.Unlisted[prefix]))
-		}
-		if len(r.GivenUp) > 0 && isNew && r.Files > 0 {
-			add("warning: %s: pages that are open now lose their files, because this release no longer has %s", app.Name, strings.Join(r.GivenUp, ", "))
-		}
-		if r.Omitted > 0 {
-			add("warning: %s: open pages keep only %d of its files, and lose %d", app.Name, r.Files, r.Omitted)
-		}
+		lines = append(lines, listAssetHints(app, r, isNew)...)
 	}
 	if r.ActionsKeyChanged && isNew {
-		add("warning: %s: Next.js has made a new key for server actions, so they fail in open pages; give every build the same "+
-			"NEXT_SERVER_ACTIONS_ENCRYPTION_KEY (make one with: openssl rand -base64 32)", app.Name)
+		lines = append(lines, "warning: "+app.Name+": Next.js has made a new key for server actions, so they fail in open pages; "+
+			"give every build the same NEXT_SERVER_ACTIONS_ENCRYPTION_KEY (make one with: openssl rand -base64 32)")
 	}
 	return lines
 }
 
-// relativeToApp returns a folder of the project as an app file names it, quoted if YAML or a terminal could misread it.
+// listAssetHints says which files of a site are not kept, and which should not be.
+func listAssetHints(app spec.App, r api.AssetReport, isNew bool) (lines []string) {
+	warn := func(format string, args ...any) {
+		lines = append(lines, "warning: "+app.Name+": "+fmt.Sprintf(format, args...))
+	}
+	for _, prefix := range r.EmptyPrefixes {
+		warn("the folder for %s in assets has no deployed script, style or font; check its path, and that it is not shared", prefix)
+	}
+	for _, prefix := range r.ProgramPrefixes {
+		warn("the folder for %s in assets holds its own program, which everybody can then read; name a folder of browser files", prefix)
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(r.Unlisted)) {
+		dir := relativeToApp(app, r.Unlisted[prefix])
+		lines = append(lines, fmt.Sprintf("%s: the hashed files in %s are not kept for open pages; if this app serves them to everybody, "+
+			"add them with their URL prefix, like assets: { %s: %s }", app.Name, dir, api.Word(prefix), dir))
+	}
+	hadFolder := slices.ContainsFunc(r.GivenUp, func(condition string) bool { return strings.HasPrefix(condition, "assets ") })
+	if len(r.GivenUp) > 0 && isNew && (r.Files > 0 || hadFolder) {
+		warn("pages that are open now lose their files, because this release no longer has %s", strings.Join(r.GivenUp, ", "))
+	}
+	if r.Omitted > 0 {
+		warn("open pages keep only %d of its files, and lose %d", r.Files, r.Omitted)
+	}
+	return lines
+}
+
+// relativeToApp returns a folder of the project as an app file names it.
 func relativeToApp(app spec.App, dir string) string {
 	if inside, err := filepath.Rel(app.Dir, path.Join(spec.InRelease, dir)); err == nil {
 		dir = inside

@@ -40,7 +40,7 @@ func appGroups(common, rest string) []flagGroup {
 		{"Placement", "i total pinned on-node on-zone on-tag"},
 		{"Databases and other services", "serves connect"},
 		{"Load balancing", "port mode policy concurrency max-connections soft-limit queue queue-timeout slow-start"},
-		{"Sites", "host path protocol tls sticky root max-body"},
+		{"Sites", "host path protocol tls sticky root assets keep-assets max-body"},
 		{"Limits on clients", "limit-connections limit-per-client proxy-protocol trusted-proxy send-proxy"},
 		{"Rollouts and stops",
 			"order wave wait-ready listen-timeout watch-time drain-timeout kill-timeout stop-signal shutdown-with-message no-treekill"},

@@ -2,6 +2,7 @@ package appfile
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -14,8 +15,20 @@ func assetOptions(c *choices) []Option {
 			set:   ownWord("assets", setter{key: keyed(readAssetFolders, &c.run.assets), flag: each(readAssetFlag, &c.run.assets)})},
 		{Keys: "keep_assets", Flags: "keep-assets",
 			Usage: "`time` for which a former release's hashed files are served (default 24h, 0 turns that off)",
-			set:   ownWord("keep_assets", same(orNever, &c.app.Web.Assets.Keep))},
+			set:   ownWord("keep_assets", same(readKeepTime, &c.app.Web.Assets.Keep))},
 	}
+}
+
+// readKeepTime asks for a unit, because nobody means 7 ms by keep_assets: 7.
+func readKeepTime(v value) (float64, error) {
+	if strings.EqualFold(v.word, "off") || strings.EqualFold(v.word, "false") {
+		return -1, nil
+	}
+	seconds, err := orNever(v)
+	if _, notBare := strconv.ParseFloat(v.word, 64); err != nil || notBare == nil && seconds > 0 {
+		return 0, fmt.Errorf("%s is no time with a unit, like 12h or 7d; 0 turns it off", v.shown())
+	}
+	return seconds, nil
 }
 
 // assetFolder is an entry of the key assets, as it was typed.

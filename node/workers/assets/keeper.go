@@ -55,7 +55,7 @@ type ledgerFile struct {
 	api.AssetLedger
 }
 
-// New reads the ledgers of the former run. Nothing is served before Run.
+// New reads the ledgers of the former run. Requests for their assets wait for Run.
 func New(o Options) *Keeper {
 	k := &Keeper{o: o, sites: make(map[string]*site), checks: make(chan struct{}, 1),
 		loadingServing: make(chan struct{}, maxLoading), loadingFormer: make(chan struct{}, maxLoading)}
@@ -66,6 +66,8 @@ func New(o Options) *Keeper {
 		text, err := os.ReadFile(filepath.Join(o.Folder, entry.Name()))
 		if err == nil && json.Unmarshal(text, &file) == nil && foldername.Of(file.App) == entry.Name() { // else the peers are asked
 			k.sites[file.App] = &site{name: file.App, ledger: file.AssetLedger, saved: text, loads: make(map[string]*load)}
+			// After an upgrade, clients come as soon as the workers are adopted. They wait for the first table.
+			k.tables.Store(file.App, &table{pending: true, replaced: make(chan struct{})})
 		}
 	}
 	return k
@@ -83,7 +85,7 @@ func (k *Keeper) Run(ctx context.Context) {
 				return
 			}
 		case <-catchingUp:
-			catchingUp = nil
+			catchingUp, before = nil, nil
 		case <-k.checks:
 		}
 		if c := k.o.Cluster.State(); c.ID != "" {
@@ -124,14 +126,15 @@ func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, current bo
 				k.sites[name] = s
 			}
 			view := appView{c, app, k.o.Running(name)}
+			seen := s.ledger.Seen
 			s.ledger = followApp(s.ledger, view, now)
+			k.startAsking(ctx, s, s.ledger.Seen != seen)
 			s.keep, s.lingers = app.Web.Assets.KeepTime(), view.isLingering()
 		case s != nil:
 			s.ledger, s.lingers = api.AssetLedger{}, false
 		default:
 			continue
 		}
-		k.startAsking(ctx, s)
 		k.publish(ctx, s)
 	}
 }

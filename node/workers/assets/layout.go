@@ -125,14 +125,12 @@ func listRivals(c *spec.Cluster, app spec.App) (rivals []spec.App) {
 	return rivals
 }
 
-// uncontested is the condition that no other app may be the one that runs a build.
-const uncontested = "no other app in its folder"
-
 // listConditions names the guards and the public folders of a site.
 func listConditions(app spec.App) (all []string) {
 	addGuards := func(place string, r spec.Rules) {
 		// A list of denied addresses changes often, and keeps nothing private.
-		for key, set := range map[string]bool{"allow": len(r.Allow) > 0, "deny": slices.Contains(r.Deny, spec.Anybody), "basic_auth": len(r.Users) > 0} {
+		allows, denies := len(r.Allow) > 0 && !slices.Contains(r.Allow, spec.Anybody), slices.Contains(r.Deny, spec.Anybody)
+		for key, set := range map[string]bool{"allow": allows, "deny": denies, "basic_auth": len(r.Users) > 0} {
 			if set {
 				all = append(all, strings.TrimSpace(key+" "+place))
 			}

@@ -36,8 +36,9 @@ func (v appView) isLingering() bool {
 	return slices.ContainsFunc(v.running, func(r uint64) bool { return r != v.app.Release && r != v.app.Rollout.Stable })
 }
 
-// listServing returns the releases that may have workers, the present one first.
-func listServing(v appView) (serving []api.AssetRelease) {
+// listServing returns the releases that may have workers, the present one first. One that is known gets no further builds: the app
+// that ran them may be deleted by now.
+func listServing(v appView, known []api.AssetRelease) (serving []api.AssetRelease) {
 	apps := []spec.App{v.app}
 	for _, past := range slices.Backward(v.c.History[v.app.Name]) {
 		if r := past.App.Release; (r == v.app.Rollout.Stable || slices.Contains(v.running, r)) && !past.App.Bundle.IsZero() {
@@ -46,9 +47,9 @@ func listServing(v appView) (serving []api.AssetRelease) {
 	}
 	for _, a := range apps {
 		r := api.AssetRelease{Release: a.Release, Bundle: a.Bundle.Name, Layout: layoutOf(a), Conditions: listConditions(a)}
-		var contested []string
-		if r.Layout.Builds, contested = findBuilds(v.c, a); len(contested) == 0 {
-			r.Conditions = append(r.Conditions, uncontested)
+		r.Layout.Builds, _ = findBuilds(v.c, a)
+		if i := slices.IndexFunc(known, func(k api.AssetRelease) bool { return k.Release == r.Release }); i >= 0 {
+			r.Layout.Builds = without(r.Layout.Builds, without(r.Layout.Builds, known[i].Layout.Builds))
 		}
 		serving = append(serving, r)
 	}
@@ -61,7 +62,7 @@ func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedge
 	if l.Created != app.Created {
 		l = api.AssetLedger{}
 	}
-	next = api.AssetLedger{Created: app.Created, Seen: max(app.Newest, app.Release), Releases: listServing(v),
+	next = api.AssetLedger{Created: app.Created, Seen: max(app.Newest, app.Release), Releases: listServing(v, l.Releases),
 		Incomplete: l.Incomplete, Forgotten: l.Forgotten}
 	for _, past := range c.History[app.Name] { // this server may have been away while the feature was off
 		if past.App.Web.Assets.KeepTime() == 0 && past.Refused == "" {
@@ -76,8 +77,9 @@ func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedge
 		}
 	}
 	missed := seen < next.Seen
+	_, contested := findBuilds(c, app)
 	for _, r := range l.Releases {
-		switch {
+		switch r.Layout.Builds = without(r.Layout.Builds, contested); {
 		case hasRelease(next.Releases, r), r.Release <= next.Forgotten:
 			continue
 		case !isServing(r):
@@ -118,6 +120,9 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 		if r.Release > l.Seen || r.Release <= max(l.Forgotten, peer.Forgotten) || isServing(r) && peer.Seen < l.Seen { // one of us is behind
 			continue
 		}
+		if isServing(r) && slices.ContainsFunc(l.Releases, func(own api.AssetRelease) bool { return isServing(own) && own.Release == r.Release }) {
+			continue
+		}
 		r.Ended = now.Add(min(cmp.Or(r.Ended, peerNow).Sub(peerNow), 0))
 		key := keyOf(r)
 		switch i := slices.IndexFunc(l.Releases, func(own api.AssetRelease) bool { return keyOf(own) == key }); {
@@ -130,9 +135,14 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 	return l
 }
 
-// listGivenUp returns the conditions of a release that the present one does not have.
-func listGivenUp(had, has []string) []string {
-	return slices.DeleteFunc(slices.Clone(had), func(condition string) bool { return slices.Contains(has, condition) })
+// without returns the words of a list that another lacks.
+func without(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(word string) bool { return slices.Contains(others, word) })
+}
+
+// meetsConditions reports whether a release has all guards and folders of another.
+func meetsConditions(r, of api.AssetRelease) bool {
+	return len(without(of.Conditions, r.Conditions)) == 0
 }
 
 // dropOutdated orders releases, and removes those whose time is over or whose conditions the newest one has given up.
@@ -143,7 +153,7 @@ func dropOutdated(releases []api.AssetRelease, keep time.Duration, now time.Time
 		case hasRelease(serving, r):
 		case isServing(r):
 			serving = append(serving, r)
-		case now.Before(r.Ended.Add(keep)) && len(listGivenUp(r.Conditions, releases[0].Conditions)) == 0:
+		case now.Before(r.Ended.Add(keep)) && meetsConditions(releases[0], r):
 			former = append(former, r)
 		}
 	}

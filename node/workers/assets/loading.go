@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// firstRetry and lastRetry bound the pause after a failure, which doubles.
-	firstRetry = 250 * time.Millisecond
-	lastRetry  = 5 * time.Minute
+	// The pause after a failure doubles from firstRetry to lastRetry, or to lastServingRetry for a release that serves.
+	firstRetry       = 250 * time.Millisecond
+	lastRetry        = time.Minute
+	lastServingRetry = 2 * time.Second
 	// maxLoading is how many manifests of serving releases are loaded at a time, and how many of former ones: the index of a bundle may
 	// have 300,000 files. maxLoadTime frees the place of one whose chunks do not arrive; what has come stays for the next attempt.
 	maxLoading  = 4
@@ -26,11 +27,14 @@ func (k *Keeper) startLoads(ctx context.Context, s *site) {
 			continue
 		}
 		attempts, cancel := context.WithCancel(ctx)
-		m := l.manifest
+		m, longest := l.manifest, lastRetry
+		if isServing(r) {
+			longest = lastServingRetry
+		}
 		l.cancel = cancel
 		k.work.Go(func() {
 			defer cancel()
-			k.retry(attempts, s, func() error {
+			k.retry(attempts, s, longest, func() error {
 				var err error
 				if m == nil {
 					var loaded *manifest
@@ -47,6 +51,8 @@ func (k *Keeper) startLoads(ctx context.Context, s *site) {
 }
 
 func (k *Keeper) loadInTurn(ctx context.Context, r api.AssetRelease) (*manifest, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxLoadTime)
+	defer cancel()
 	places := k.loadingFormer
 	if isServing(r) {
 		places = k.loadingServing
@@ -57,19 +63,17 @@ func (k *Keeper) loadInTurn(ctx context.Context, r api.AssetRelease) (*manifest,
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxLoadTime)
-	defer cancel()
 	return loadManifest(ctx, k.o.Chunks, r)
 }
 
 // retry returns when an attempt has succeeded, or ctx has ended.
-func (k *Keeper) retry(ctx context.Context, s *site, attempt func() error) {
-	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
+func (k *Keeper) retry(ctx context.Context, s *site, longest time.Duration, attempt func() error) {
+	for pause, failures := firstRetry, 1; ; pause, failures = min(2*pause, longest), failures+1 {
 		err := attempt()
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if pause > time.Second { // a server that has just started knows no peers yet
+		if failures == awaitedAsks { // a server that has just started knows no peers yet
 			k.o.Logger.Warn("open pages may not find the assets of other releases here, trying again", "app", s.name, "err", err)
 		}
 		select {

@@ -139,7 +139,7 @@ func TestWhatIsPublic(t *testing.T) {
 			if c.rival != "" {
 				all = clusterOf(app, siteApp("other", c.rival))
 			}
-			m, err := loadManifest(t.Context(), chunks, listServing(appView{c: all, app: app})[0])
+			m, err := loadManifest(t.Context(), chunks, listServing(appView{c: all, app: app}, nil)[0])
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -93,8 +93,13 @@ func isAsset(url string, named, bundled bool) (asset, immutable bool) {
 	return level == likelyHash && (named || bundled), true
 }
 
-// isWorthWaiting reports whether a request may wait for a manifest, because its page breaks without the file.
-func isWorthWaiting(url string) bool {
+// isHashed reports whether a URL stands for the same bytes in every release.
+func isHashed(url string) bool {
 	_, immutable := cutImmutableFolder(url)
-	return files.IsPageCode(url) && (immutable || rateHash(url) != noHash)
+	return immutable || rateHash(url) == likelyHash
+}
+
+// isWorthWaiting reports whether a request may wait for a manifest. Other paths of the app must not be delayed.
+func isWorthWaiting(url string) bool {
+	return mayBePublic(url) && isHashed(url) || files.IsPageCode(url) && rateHash(url) != noHash
 }

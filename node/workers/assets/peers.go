@@ -20,13 +20,21 @@ const (
 	askedPeers = 5
 )
 
-// startAsking has a goroutine complete a site's ledger from those of other servers. The lock is held.
-func (k *Keeper) startAsking(ctx context.Context, s *site) {
-	if !s.ledger.Incomplete || s.asks > 0 || ctx.Err() != nil {
+// startAsking has a goroutine complete a site's ledger from those of other servers. again begins anew if one does already, because its
+// pause may be long by now. The lock is held.
+func (k *Keeper) startAsking(ctx context.Context, s *site, again bool) {
+	if !s.ledger.Incomplete || !k.current || s.asks > 0 && !again || ctx.Err() != nil {
 		return
 	}
-	s.asks = maxAsks
-	k.work.Go(func() { k.retry(ctx, s, func() error { return k.askPeers(ctx, s) }) })
+	if s.stopAsking != nil {
+		s.stopAsking()
+	}
+	attempts, stop := context.WithCancel(ctx)
+	s.asks, s.stopAsking = maxAsks, stop
+	k.work.Go(func() {
+		defer stop()
+		k.retry(attempts, s, lastRetry, func() error { return k.askPeers(ctx, s) })
+	})
 }
 
 // askPeers is done when a peer has a complete ledger, or when all servers have said what they know.

@@ -2,7 +2,6 @@ package assets
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"meshnode/node/api"
@@ -24,8 +23,9 @@ type site struct {
 	lingers bool             // see appView.isLingering
 	saved   []byte           // what the ledger's file holds
 
-	saving bool // a goroutine writes it
-	timer  *time.Timer
+	saving     bool // a goroutine writes it
+	stopAsking context.CancelFunc
+	timer      *time.Timer
 }
 
 // load is how far a release is here.
@@ -38,7 +38,7 @@ type load struct {
 }
 
 // needsManifests reports whether there is anything to compare.
-func (s *site) needsManifests() bool { return len(s.ledger.Releases) > 1 }
+func (s *site) needsManifests() bool { return len(s.ledger.Releases) > 1 || s.asks > 0 }
 
 // settle applies time and limits to the ledger, and returns the table for requests. dropped counts releases beyond a limit.
 func (s *site) settle(now time.Time) (t *table, dropped int) {
@@ -47,14 +47,14 @@ func (s *site) settle(now time.Time) (t *table, dropped int) {
 	var budget formerBudget
 	loads, loading := make(map[string]*load), false
 	for _, r := range dropOutdated(s.ledger.Releases, s.keep, now) {
-		if len(listGivenUp(r.Conditions, s.ledger.Releases[0].Conditions)) > 0 { // it still serves, but nothing of it is public any more
-			t.serving, kept = append(t.serving, &manifest{}), append(kept, r)
+		if !meetsConditions(s.ledger.Releases[0], r) { // it still serves, but nothing of it is public any more
+			t.unloaded, kept = t.unloaded+1, append(kept, r)
 			continue
 		}
 		l := s.loadOf(r)
 		if !isServing(r) {
 			if l.manifest != nil && !l.manifest.trimmed && !loading {
-				l.manifest = l.manifest.trim(slices.Concat(t.serving, t.former))
+				l.manifest = l.manifest.trim(listOutlasting(r, kept, loads))
 			}
 			if l.manifest != nil && len(l.manifest.files) == 0 {
 				continue
@@ -75,6 +75,16 @@ func (s *site) settle(now time.Time) (t *table, dropped int) {
 	s.ledger.Releases, s.loads = kept, loads
 	t.pending = t.pending || loading && s.needsManifests()
 	return t, dropped
+}
+
+// listOutlasting returns the manifests of later releases that cannot be dropped before r.
+func listOutlasting(r api.AssetRelease, later []api.AssetRelease, loads map[string]*load) (all []*manifest) {
+	for _, other := range later {
+		if l := loads[keyOf(other)]; l != nil && l.manifest != nil && meetsConditions(r, other) {
+			all = append(all, l.manifest)
+		}
+	}
+	return all
 }
 
 // formerBudget counts former releases against the limits.

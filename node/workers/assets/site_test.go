@@ -175,3 +175,33 @@ func TestServerThatWasAwayForgetsWhatWasTurnedOff(t *testing.T) {
 	table, _ := l.load()
 	expectAnswered(t, "when it is on again", table)
 }
+
+func TestBuildOfANeighbourNeverBecomesPublic(t *testing.T) {
+	l := newTimeline()
+	l.propose(false)
+	l.follow()
+	l.propose(false)
+	l.view.c.Apps = l.view.c.Apps.With("admin", siteApp("admin", "npm start"))
+	table, _, _ := l.follow()
+	expectAnswered(t, "when a second site has come", table, 1)
+	l.view.c.Apps = spec.Apps{}
+	l.propose(true)
+	l.follow()
+	for _, r := range l.ledger.Releases {
+		if slices.Contains(r.Layout.Builds, nextOutput) != (r.Release == 3) {
+			t.Errorf("when it is deleted, release %d has the builds %v", r.Release, r.Layout.Builds)
+		}
+	}
+}
+
+func TestReleaseKeepsFilesThatItSharesWithOneThatMayBeDropped(t *testing.T) {
+	l := newTimeline()
+	for _, allow := range [][]string{nil, {"10.0.0.0/8"}} {
+		l.propose(false)
+		l.view.app.Web.Rules.Allow = allow
+		l.follow()
+	}
+	if table, _, _ := l.follow(); table.former[0].find(scriptOf("vendor")) == nil {
+		t.Error("the first release has lost the shared script")
+	}
+}

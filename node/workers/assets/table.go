@@ -25,7 +25,7 @@ const (
 // table is what the requests of a site read. It does not change.
 type table struct {
 	serving, former []*manifest // newest first; those that are loaded
-	unloaded        int         // serving releases that are not
+	unloaded        int         // serving releases that are not, or whose files are no longer public
 	pending         bool        // more is expected in a moment
 	replaced        chan struct{}
 }
@@ -42,11 +42,11 @@ func (t *table) look(path string) (has, sure bool) {
 			holders++
 		}
 	}
-	if holders > 0 {
-		return holders < len(t.serving)+t.unloaded, true
-	}
-	// Until a serving release is known to lack it, a former file could hide a newer one of the same name.
-	if m, _ := t.find(path); m != nil && len(t.serving) > 0 {
+	// While a serving release is unknown, it may have other bytes under a name without a hash.
+	switch _, f := t.find(path); {
+	case holders > 0:
+		return holders < len(t.serving) || t.unloaded > 0 && isHashed(path), true
+	case f != nil && (len(t.serving) > 0 || isHashed(path)):
 		return true, true
 	}
 	return false, !t.pending || !isWorthWaiting(path)
