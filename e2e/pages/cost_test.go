@@ -43,7 +43,8 @@ func BenchmarkUnchangedAssets(b *testing.B) {
 		for range clients {
 			all.Go(func() {
 				for i := range requests {
-					if _, err := traffic.GetText(client, n.URL(80, []string{"/api/version", "/assets/vendor-0a1b2c3d.js"}[i%2])); err != nil {
+					path := []string{"/api/version", "/assets/vendor-0a1b2c3d.js"}[i%2]
+					if _, err := traffic.GetText(client, n.URL(80, path)); err != nil {
 						b.Error(err)
 					}
 				}

@@ -28,13 +28,15 @@ func listFrontEnds() []frontEnd {
 			output: ".output", public: ".output/public", prefix: "/_nuxt/", lazy: "lazy.js", files: map[string]string{
 				"package.json":   module,
 				"nuxt.config.ts": "export default defineNuxtConfig({ telemetry: false, sourcemap: { client: true, server: true } });",
-				"app.vue":        "<script setup>const go = () => " + loadLazy + ";</script><template><button @click=\"go\">go</button></template>",
+				"app.vue": "<script setup>const go = () => " + loadLazy + ";</script>" +
+					"<template><button @click=\"go\">go</button></template>",
 			}},
 		{name: "sveltekit", packages: "@sveltejs/kit@2 @sveltejs/adapter-node@5 @sveltejs/vite-plugin-svelte@5 svelte@5 vite@6",
 			build: "npx svelte-kit sync && npx vite build", keys: "script: build/index.js",
 			output: "build", public: "build/client", prefix: "/_app/immutable/", lazy: "src/routes/lazy.js", files: map[string]string{
-				"package.json":            module,
-				"src/app.html":            "<!doctype html><html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>",
+				"package.json": module,
+				"src/app.html": "<!doctype html><html><head>%sveltekit.head%</head>" +
+					"<body><div>%sveltekit.body%</div></body></html>",
 				"src/routes/+page.svelte": "<script>const go = () => " + loadLazy + ";</script><button onclick={go}>go</button>",
 				"svelte.config.js":        "import adapter from '@sveltejs/adapter-node';\nexport default { kit: { adapter: adapter() } };",
 				"vite.config.js": "import { sveltekit } from '@sveltejs/kit/vite';\n" +

@@ -31,7 +31,8 @@ require('http').createServer((req, res) => {
   if (req.url === '/api/orders') return res.end('[]');
   fs.readFile('public' + (req.url === '/' ? '/index.html' : req.url), (err, body) => {
     if (err) return res.writeHead(404).end('not found');
-    const type = req.url === '/' ? { 'content-type': 'text/html', 'cache-control': 's-maxage=3600' } : { 'content-type': 'text/javascript' };
+    const type = req.url === '/' ? { 'content-type': 'text/html', 'cache-control': 's-maxage=3600' }
+      : { 'content-type': 'text/javascript' };
     res.writeHead(200, { 'x-worker': version, ...type }).end(body);
   });
 }).listen(process.env.PORT || 3000);`

@@ -44,7 +44,7 @@ func (a Assets) validate() error {
 		problems = append(problems, errors.New("web.keep_assets: at most 90d are allowed"))
 	}
 	if len(a.Folders) > MaxAssetFolders {
-		return errors.Join(append(problems, fmt.Errorf("web.assets: %d folders, at most %d are allowed", len(a.Folders), MaxAssetFolders))...)
+		return fmt.Errorf("web.assets: %d folders, at most %d are allowed", len(a.Folders), MaxAssetFolders)
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(a.Folders)) {
 		if !isPlainPath(prefix) || strings.ContainsAny(prefix, "?#*%") {

@@ -115,7 +115,8 @@ func (v *canaryVisit) markAnswer(up *upstream, a *http1.Answer) {
 	isFirstCall := v.browser && v.cookie == balancer.AnySide && !shared(a) && field(&a.Head, "last-modified") == nil
 	sets := side != v.cookie && (isPage || isFirstCall)
 	caching := field(&a.Head, "cache-control")
-	isTried := side == balancer.TrialSide && (isPage || shared(a) && up.t.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
+	isTried := side == balancer.TrialSide && (isPage ||
+		shared(a) && up.t.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
 	if (sets || isTried) && !bytes.Contains(caching, []byte("no-store")) {
 		replaceCaching(a, "private, no-cache")
 	}

@@ -102,7 +102,8 @@ func shared(a *http1.Answer) bool {
 func replaceCaching(a *http1.Answer, control string) {
 	a.Fields = slices.DeleteFunc(a.Fields, func(f http1.Field) bool {
 		const suffix = "cache-control" // as in CDN-Cache-Control (RFC 9213)
-		return http1.Is(f.Name[max(len(f.Name)-len(suffix), 0):], suffix) || http1.Is(f.Name, "expires") || http1.Is(f.Name, "surrogate-control")
+		return http1.Is(f.Name[max(len(f.Name)-len(suffix), 0):], suffix) ||
+			http1.Is(f.Name, "expires") || http1.Is(f.Name, "surrogate-control")
 	})
 	a.Fields = append(a.Fields, http1.Field{Name: []byte("Cache-Control"), Value: []byte(control)})
 }

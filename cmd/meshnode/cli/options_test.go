@@ -73,7 +73,8 @@ const optionLines = `
 -one-primary -serves true -mode port -port 80 -total 1|-one-primary -port 80|-serves redis-primary -mode port -port 80 -i 2
 -no-own-port -host a.b|-no-own-port
 -assets /assets/=dist/assets -assets /=out -host a.b|-assets /a=b|-assets dist -host a.b|-assets a=b -host a.b|-assets /a= -host a.b
--assets /a=b -assets /a/=c -host a.b|-assets /a/../b=c -host a.b|-keep-assets 7d|-keep-assets 0|-keep-assets 91d|-keep-assets long|-keep-assets 7|-keep-assets off
+-assets /a=b -assets /a/=c -host a.b|-assets /a/../b=c -host a.b
+-keep-assets 7d|-keep-assets 0|-keep-assets 91d|-keep-assets long|-keep-assets 7|-keep-assets off
 -wave 1|-wave 25%|-wave 0|-wave 101%
 -maintenance-page down.html -host a.b|-client-ca none.pem -host a.b|-trusted-proxy 10.0.0.0/8 -host a.b
 -header X-Frame-Options:DENY -header X-Powered-By: -host a.b|-header X -host a.b|-header X:y|-request-header X-A:b -host a.b|-request-header Host: -host a.b|-strip-path -host a.b -path /api

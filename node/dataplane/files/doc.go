@@ -10,6 +10,6 @@
 // Errors: what cannot be read is answered with a status.
 //
 // Files in reading order: server.go (for an engine), folder.go (which file a path means), content.go (what is known of its bytes),
-// answer.go, assets.go (files of other releases), imported.go (files that app files take secrets from), site.go (a server of its own), listing.go,
-// pages.go (single files).
+// answer.go, assets.go (files of other releases), imported.go (files that app files take secrets from),
+// site.go (a server of its own), listing.go, pages.go (single files).
 package files

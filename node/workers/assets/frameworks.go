@@ -18,9 +18,10 @@ type framework struct {
 	markers []string // one of these files must exist
 	public  string
 	prefix  string // of URLs, below the base
-	// The first match of each of bases in baseFiles is a path or URL below which the server has prefix. Without any, that is "/".
+	// The group of each expression in bases, found in baseFiles, is a path or URL below which the server has prefix.
+	// Without any, that is "/".
 	baseFiles []string
-	bases     []*regexp.Regexp
+	bases     []string
 }
 
 // Builds about which more is known.
@@ -29,23 +30,25 @@ const (
 	nuxtOutput = ".output"
 )
 
-var frameworks = [...]framework{
-	{output: nextOutput, markers: []string{"BUILD_ID"}, public: "static", prefix: "/_next/static",
-		baseFiles: []string{"required-server-files.json"},
-		bases:     []*regexp.Regexp{regexp.MustCompile(`"basePath":\s*"([^"]*)"`), regexp.MustCompile(`"assetPrefix":\s*"([^"]+)"`)}},
-	{output: nuxtOutput, markers: []string{"nitro.json"}, public: "public",
-		baseFiles: []string{"server/chunks/*/nitro.mjs", "server/chunks/runtime.mjs", "server/index.mjs"},
-		bases:     []*regexp.Regexp{regexp.MustCompile(`"?baseURL"?:\s*"([^"]*)",\s*"?build(?:Id|AssetsDir)`)}},
-	// SvelteKit has its base in the public folder.
-	{output: "build", markers: []string{"client/_app/version.json", "client/*/_app/version.json"}, public: "client"},
-	// React Router and Remix
-	{output: "build", markers: []string{"client/assets/manifest-*.js"}, public: "client",
-		baseFiles: []string{"client/assets/manifest-*.js"},
-		bases:     []*regexp.Regexp{regexp.MustCompile(`"url":"([^"]*)assets/manifest-`)}},
-	// Astro
-	{output: "dist", markers: []string{"client/_astro/*"}, public: "client",
-		baseFiles: []string{"server/manifest_*.mjs", "server/entry.mjs", "server/chunks/server_*.mjs"},
-		bases:     []*regexp.Regexp{regexp.MustCompile(`"base":"(/[^"]*)","`)}},
+func frameworks() []framework {
+	return []framework{
+		{output: nextOutput, markers: []string{"BUILD_ID"}, public: "static", prefix: "/_next/static",
+			baseFiles: []string{"required-server-files.json"},
+			bases:     []string{`"basePath":\s*"([^"]*)"`, `"assetPrefix":\s*"([^"]+)"`}},
+		{output: nuxtOutput, markers: []string{"nitro.json"}, public: "public",
+			baseFiles: []string{"server/chunks/*/nitro.mjs", "server/chunks/runtime.mjs", "server/index.mjs"},
+			bases:     []string{`"?baseURL"?:\s*"([^"]*)",\s*"?build(?:Id|AssetsDir)`}},
+		// SvelteKit has its base in the public folder.
+		{output: "build", markers: []string{"client/_app/version.json", "client/*/_app/version.json"}, public: "client"},
+		// React Router and Remix
+		{output: "build", markers: []string{"client/assets/manifest-*.js"}, public: "client",
+			baseFiles: []string{"client/assets/manifest-*.js"},
+			bases:     []string{`"url":"([^"]*)assets/manifest-`}},
+		// Astro
+		{output: "dist", markers: []string{"client/_astro/*"}, public: "client",
+			baseFiles: []string{"server/manifest_*.mjs", "server/entry.mjs", "server/chunks/server_*.mjs"},
+			bases:     []string{`"base":"(/[^"]*)","`}},
+	}
 }
 
 // serverEntry matches the program by which one of the frameworks is started, or the build itself. The group is the build.
@@ -54,15 +57,15 @@ var serverEntry = regexp.MustCompile(
 
 // build is the output of a framework in a bundle.
 type build struct {
-	*framework
+	framework
 	dir string
 }
 
 // recognizeBuilds returns the folders that hold the build of a known framework.
 func recognizeBuilds(index bundle.Index, folders []string) (found []build) {
 	for _, dir := range folders {
-		for i := range frameworks {
-			b := build{&frameworks[i], dir}
+		for _, f := range frameworks() {
+			b := build{f, dir}
 			if slices.ContainsFunc(index.Files, func(file bundle.File) bool { return b.matches(file.Path, b.markers) }) {
 				found = append(found, b)
 			}
@@ -82,7 +85,8 @@ func (b build) matches(file string, patterns []string) bool {
 // maxBaseFiles is how many files of a build are searched for its base.
 const maxBaseFiles = 8
 
-// readPrefixes returns the URL paths at which a build's server has its public folder. A wrong one would pass by the guards of the right one.
+// readPrefixes returns the URL paths at which a build's server has its public folder. A wrong one would pass by the guards of the
+// right one.
 func (b build) readPrefixes(ctx context.Context, from *openBundle, layout api.AssetLayout) (prefixes []string, err error) {
 	if b.output == nuxtOutput && layout.NuxtBase != "" {
 		return []string{path.Join("/", layout.NuxtBase)}, nil
@@ -99,7 +103,7 @@ func (b build) readPrefixes(ctx context.Context, from *openBundle, layout api.As
 			return nil, err
 		}
 		for _, pattern := range b.bases {
-			if found := pattern.FindSubmatch(text); found != nil {
+			if found := regexp.MustCompile(pattern).FindSubmatch(text); found != nil {
 				if u, err := url.Parse(string(found[1])); err == nil && (len(prefixes) == 0 || path.Join("/", u.Path) != "/") {
 					prefixes = append(prefixes, path.Join("/", u.Path, b.prefix))
 				}

@@ -182,15 +182,18 @@ func (k *Keeper) saveLedger(s *site) {
 	defer k.mu.Unlock()
 	for {
 		var text []byte
+		var err error
 		if len(s.ledger.Releases) > 0 {
-			text, _ = json.Marshal(ledgerFile{s.name, s.ledger}) // it has only texts, numbers and times
+			text, err = json.Marshal(ledgerFile{s.name, s.ledger})
 		}
-		if slices.Equal(text, s.saved) {
-			break
+		if err == nil {
+			if slices.Equal(text, s.saved) {
+				break
+			}
+			k.mu.Unlock()
+			err = writeOrRemove(filepath.Join(k.o.Folder, foldername.Of(s.name)), text)
+			k.mu.Lock()
 		}
-		k.mu.Unlock()
-		err := writeOrRemove(filepath.Join(k.o.Folder, foldername.Of(s.name)), text)
-		k.mu.Lock()
 		if err != nil { // the next change tries again, and a restart asks the peers
 			k.o.Logger.Warn("the list of releases whose assets are kept cannot be saved", "app", s.name, "err", err)
 			break

@@ -72,9 +72,8 @@ func claimBuilds(app spec.App) buildClaims {
 	claims[dir] = false
 	runsNext := slices.ContainsFunc(app.Command, func(word string) bool { return path.Base(word) == "next" })
 	for _, home := range homes {
-		for i := range frameworks {
-			output := frameworks[i].output
-			claims[path.Join(home, output)] = output == nextOutput && (runsNext || strings.Contains("/"+home+"/", "/.next/standalone/"))
+		for _, f := range frameworks() {
+			claims[path.Join(home, f.output)] = f.output == nextOutput && (runsNext || strings.Contains("/"+home+"/", "/.next/standalone/"))
 		}
 	}
 	for _, build := range sure {

@@ -117,10 +117,9 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 	}
 	l.Releases = slices.Clone(l.Releases)
 	for _, r := range peer.Releases {
-		if r.Release > l.Seen || r.Release <= max(l.Forgotten, peer.Forgotten) || isServing(r) && peer.Seen < l.Seen { // one of us is behind
-			continue
-		}
-		if isServing(r) && slices.ContainsFunc(l.Releases, func(own api.AssetRelease) bool { return isServing(own) && own.Release == r.Release }) {
+		isBehind := r.Release > l.Seen || isServing(r) && peer.Seen < l.Seen // one of the two servers is
+		servesHere := slices.ContainsFunc(l.Releases, func(own api.AssetRelease) bool { return isServing(own) && own.Release == r.Release })
+		if isBehind || servesHere || r.Release <= max(l.Forgotten, peer.Forgotten) {
 			continue
 		}
 		r.Ended = now.Add(min(cmp.Or(r.Ended, peerNow).Sub(peerNow), 0))

@@ -23,7 +23,8 @@ func (k *Keeper) startLoads(ctx context.Context, s *site) {
 	for _, r := range s.ledger.Releases {
 		l := s.loads[keyOf(r)]
 		// The chunks of a serving release come with its folder.
-		if l == nil || l.cancel != nil || !s.needsManifests() || l.manifest != nil && (!l.manifest.trimmed || l.fetched) || ctx.Err() != nil {
+		if l == nil || l.cancel != nil || !s.needsManifests() || ctx.Err() != nil ||
+			l.manifest != nil && (!l.manifest.trimmed || l.fetched) {
 			continue
 		}
 		attempts, cancel := context.WithCancel(ctx)

@@ -97,15 +97,17 @@ func TestWhatIsPublic(t *testing.T) {
 		command, rival, files, want string
 		change                      func(*spec.App)
 	}{
-		"Next.js":                  {command: "npm start", files: next, want: nextURL},
-		"Next.js beside an API":    {command: "node @node_modules/.bin/next start", rival: "node @api.js", files: next, want: nextURL},
-		"the API beside Next.js":   {command: "node @api.js", rival: "npm start", files: next},
-		"Next.js in a workspace":   {command: "npm start -w apps/web", files: "apps/web/.next/BUILD_ID apps/web/.next/static/a.js", want: "/_next/static/a.js"},
+		"Next.js":                {command: "npm start", files: next, want: nextURL},
+		"Next.js beside an API":  {command: "node @node_modules/.bin/next start", rival: "node @api.js", files: next, want: nextURL},
+		"the API beside Next.js": {command: "node @api.js", rival: "npm start", files: next},
+		"Next.js in a workspace": {command: "npm start -w apps/web", files: "apps/web/.next/BUILD_ID apps/web/.next/static/a.js",
+			want: "/_next/static/a.js"},
 		"standalone beside an API": {command: "node @.next/standalone/server.js", rival: "node @api.js", files: next, want: nextURL},
 		"basePath and assetPrefix": {command: "npm start", want: "/cdn" + nextURL + " /shop" + nextURL,
 			files: next + `.next/required-server-files.json={"config":{"basePath":"/shop","assetPrefix":"https://cdn.test/cdn/"}}`},
 		"Nuxt's output alone": {command: "node @server/index.mjs", want: "/_nuxt/builds/meta/7.json /_nuxt/entry.js",
-			files: "nitro.json public/_nuxt/entry.js public/_nuxt/builds/latest.json public/_nuxt/builds/meta/7.json public/sw.js server/a-0a1b2c3d.js"},
+			files: "nitro.json public/_nuxt/entry.js public/_nuxt/builds/latest.json public/_nuxt/builds/meta/7.json " +
+				"public/sw.js server/a-0a1b2c3d.js"},
 		"the key corrects a prefix": {command: "npm start", change: withFolder("/shop/_astro", "dist/client/_astro"),
 			files: "dist/client/_astro/a.js", want: "/shop/_astro/a.js"},
 		"SvelteKit with a base": {command: "node build", files: "build/client/shop/_app/version.json build/client/shop/_app/immutable/a.js",
@@ -116,12 +118,15 @@ func TestWhatIsPublic(t *testing.T) {
 			files: `dist/client/_astro/a.js dist/server/chunks/server_V.mjs="base":"/shop","a":{"options":{"base":"/tmp"}}`},
 		"React Router with a base": {command: "npm start", want: "/shop/assets/manifest-a0540b0f.js",
 			files: `build/client/assets/manifest-a0540b0f.js="url":"/shop/assets/manifest-a0540b0f.js"`},
-		"an API in the build of another app":    {command: "node @build/api.js", rival: "node build", files: router},
-		"an API beside a static build":          {command: "node @api.js", rival: "meshnode serve -here @build/client", files: router},
-		"a folder that only looks like a build": {command: "node @build/index.js", files: "build/index.js build/client/assets/a-0a1b2c3d.js"},
-		"root": {command: "node @a.js", change: withRoot, want: "/a/index-abcdefgh.js /a/index-xY_-z3Qk.css /a/logo-DxK3a9_f.svg /main.3f9a8.chunk.js",
+		"an API in the build of another app": {command: "node @build/api.js", rival: "node build", files: router},
+		"an API beside a static build":       {command: "node @api.js", rival: "meshnode serve -here @build/client", files: router},
+		"a folder that only looks like a build": {command: "node @build/index.js",
+			files: "build/index.js build/client/assets/a-0a1b2c3d.js"},
+		"root": {command: "node @a.js", change: withRoot,
+			want: "/a/index-abcdefgh.js /a/index-xY_-z3Qk.css /a/logo-DxK3a9_f.svg /main.3f9a8.chunk.js",
 			files: "dist/a/index-xY_-z3Qk.css dist/a/index-abcdefgh.js dist/a/logo-DxK3a9_f.svg dist/main.3f9a8.chunk.js dist/sw.js " +
-				"dist/js/settings.js dist/js/jquery-3.7.1.min.js dist/a/IMG_20260101.jpg dist/a/offer-0a1b2c3d.pdf dist/img/id-0a1b2c3d.jpg " +
+				"dist/js/settings.js dist/js/jquery-3.7.1.min.js dist/a/IMG_20260101.jpg dist/a/offer-0a1b2c3d.pdf " +
+				"dist/img/id-0a1b2c3d.jpg " +
 				"dist/js/html2canvas.min.js dist/js/admin-v2.js dist/js/OpenSans.woff2 dist/a/IMG_1234.jpg dist/a/customers2024.json " +
 				"dist/.private/a-0a1b2c3d.js dist2/a-0a1b2c3d.js"},
 		"a named folder": {command: "node @a.js", change: withFolder("/s", "out"), want: "/s/a.js /s/m/b.0a1b2c3d.png",
@@ -162,7 +167,8 @@ func TestAssetsAreReadFromWhatTheCollectorLeaves(t *testing.T) {
 		data := make([]byte, size+400_000)
 		_, _ = random.Read(data) // it never fails
 		want[fmt.Sprintf("/b/_next/static/%d.js", i)] = string(data[:size])
-		files = append(files, fmt.Sprintf(".next/static/%d.js=%s", i, data[:size]), fmt.Sprintf(".next/static/%d.js.map=%s", i, data[size:]))
+		files = append(files, fmt.Sprintf(".next/static/%d.js=%s", i, data[:size]),
+			fmt.Sprintf(".next/static/%d.js.map=%s", i, data[size:]))
 	}
 	release := api.AssetRelease{Bundle: chunks.pack(t, files...), Layout: api.AssetLayout{Builds: []string{".next"}}}
 	m, err := loadManifest(t.Context(), chunks, release)
@@ -226,7 +232,8 @@ func TestReport(t *testing.T) {
 		former, app := siteApp("web", "npm start"), siteApp("web", "npm start")
 		former.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, c.former, "old"))
 		app.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, "", c.key), ".next/static/css/a.css",
-			"admin/dist/assets/a-0a1b2c3d.js", "admin/dist/server/a-0a1b2c3d.js", "lib/settings.js", "db/20260101120000-add.js", "lib/oauth2client.js",
+			"admin/dist/assets/a-0a1b2c3d.js", "admin/dist/server/a-0a1b2c3d.js", "lib/settings.js",
+			"db/20260101120000-add.js", "lib/oauth2client.js",
 			"api/index.js", "api/chunk-ABCD2345.js")
 		all := clusterOf(app)
 		all.History = map[string][]spec.Past{"web": {{App: former}}}

@@ -9,12 +9,9 @@ import (
 	"meshnode/node/dataplane/files"
 )
 
-// immutableFolders are parts of URLs below which frameworks put only files that never change.
-var immutableFolders = [...]string{"/_next/static/", "/_nuxt/", "/_app/immutable/", "/_astro/"}
-
-// cutImmutableFolder returns a URL up to the end of such a folder.
+// cutImmutableFolder returns a URL up to the end of a folder in which a framework has only files that never change.
 func cutImmutableFolder(url string) (prefix string, ok bool) {
-	for _, folder := range immutableFolders {
+	for _, folder := range [...]string{"/_next/static/", "/_nuxt/", "/_app/immutable/", "/_astro/"} {
 		if i := strings.Index(url, folder); i >= 0 {
 			return url[:i+len(folder)], true
 		}
@@ -67,7 +64,8 @@ func rateHash(name string) hashLevel {
 // isMedia reports whether a name is that of an image, a sound, a video or data that a bundler may have emitted.
 func isMedia(name string) bool {
 	switch strings.ToLower(path.Ext(name)) {
-	case ".svg", ".png", ".apng", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".ico", ".mp3", ".ogg", ".wav", ".mp4", ".webm", ".glb", ".json":
+	case ".svg", ".png", ".apng", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".ico",
+		".mp3", ".ogg", ".wav", ".mp4", ".webm", ".glb", ".json":
 		return true
 	}
 	return false
