@@ -1,8 +1,11 @@
 package pages
 
 import (
+	"errors"
 	"flag"
+	"fmt"
 	"math"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,59 +19,92 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// BenchmarkUnchangedAssets compares the node's CPU time for a request with that of another binary, in turn: -before names its commit.
-// Each is started several times, because a process keeps its luck with memory and cores.
+// BenchmarkUnchangedAssets compares the node's CPU time for a request with that of the commit -before, in turn. A process keeps its luck
+// with memory and cores, so each iteration starts new ones, and a second process of that commit shows what luck alone does.
 func BenchmarkUnchangedAssets(b *testing.B) {
 	lab.NeedNode(b)
-	const copies, rounds, clients, requests = 3, 150, 4, 250
-	programs, l := []string{lab.Release(b, *commitBefore), lab.Binary(b)}, lab.New(b, 2*copies)
-	dir, client := writeCostProject(b), l.Client(false)
-	var nodes []*lab.Node
-	for i := range 2 * copies {
-		n := l.Host(i + 1).Prepare()
-		n.Program = programs[i%2]
-		n.Restart()
-		n.Voters(30*time.Second, 1, 1)
-		for _, version := range []string{"1", "2"} { // two releases with the same assets
-			if err := os.WriteFile(filepath.Join(dir, "VERSION"), []byte(version), 0o644); err != nil {
+	const rounds = 12
+	programs := []string{lab.Release(b, *commitBefore), lab.Binary(b), lab.Release(b, *commitBefore)}
+	l, dir := lab.New(b, len(programs)), writeCostProject(b)
+	var now, control []float64
+	for iteration := 0; b.Loop(); iteration++ {
+		nodes, costs, client := make([]*lab.Node, len(programs)), make([][]float64, len(programs)), l.Client(false)
+		for i, program := range programs {
+			nodes[i] = l.Host((i+iteration)%len(programs) + 1).Prepare()
+			nodes[i].Program = program
+		}
+		deployTwice(b, nodes, dir)
+		for round := range rounds + 1 {
+			for turn := range nodes {
+				i := (round + turn) % len(nodes)
+				costs[i] = append(costs[i], measureRequest(b, client, nodes[i]))
+			}
+		}
+		now, control = append(now, medianRatio(costs[1][1:], costs[0][1:])), append(control, medianRatio(costs[2][1:], costs[0][1:]))
+		for _, n := range nodes {
+			if err := errors.Join(n.Stop(time.Minute), os.RemoveAll(n.Dir)); err != nil {
 				b.Fatal(err)
 			}
+		}
+	}
+	b.Logf("now to before: %s; before to before: %s", describeMean(now), describeMean(control))
+}
+
+// deployTwice starts each node by itself, and gives it two releases with the same assets.
+func deployTwice(b *testing.B, nodes []*lab.Node, dir string) {
+	b.Helper()
+	for _, n := range nodes {
+		n.Restart()
+	}
+	for _, version := range []string{"1", "2"} {
+		if err := os.WriteFile(filepath.Join(dir, "VERSION"), []byte(version), 0o644); err != nil {
+			b.Fatal(err)
+		}
+		for _, n := range nodes {
+			n.Voters(30*time.Second, 1, 1)
 			n.Must("deploy", "-settle", "0", dir)
 		}
-		nodes = append(nodes, n)
 	}
-	measure := func(n *lab.Node) float64 {
-		begun := n.CPU()
-		var all sync.WaitGroup
-		for range clients {
-			all.Go(func() {
-				for i := range requests {
-					path := []string{"/api/version", "/assets/vendor-0a1b2c3d.js"}[i%2]
-					if _, err := traffic.GetText(client, n.URL(80, path)); err != nil {
-						b.Error(err)
-					}
+}
+
+// measureRequest returns the node's CPU time for a request of four clients, half of them for a script.
+func measureRequest(b *testing.B, client *http.Client, n *lab.Node) float64 {
+	b.Helper()
+	const clients, requests = 4, 200
+	begun := n.CPU()
+	var all sync.WaitGroup
+	for range clients {
+		all.Go(func() {
+			for i := range requests {
+				path := []string{"/api/version", "/assets/vendor-0a1b2c3d.js"}[i%2]
+				if _, err := traffic.GetText(client, n.URL(80, path)); err != nil {
+					b.Error(err)
+					return
 				}
-			})
-		}
-		all.Wait()
-		return float64((n.CPU() - begun).Microseconds()) / (clients * requests)
+			}
+		})
 	}
-	var ratios []float64
-	var sums [2]float64
-	for round := range rounds * copies {
-		var cost [2]float64
-		for turn := range 2 {
-			side := (round + turn) % 2
-			cost[side] = measure(nodes[round%copies*2+side])
-			sums[side] += cost[side]
-		}
-		ratios = append(ratios, cost[1]/cost[0])
+	all.Wait()
+	return float64(n.CPU()-begun) / (clients * requests)
+}
+
+func medianRatio(of, to []float64) float64 {
+	ratios := make([]float64, len(of))
+	for i := range ratios {
+		ratios[i] = of[i] / to[i]
 	}
 	slices.Sort(ratios)
-	middle, spread := len(ratios)/2, int(math.Sqrt(float64(len(ratios)))) // the 95 % interval of a median
-	b.Logf("%.1f us before, %.1f us now; median ratio %.3f (%.3f to %.3f)", sums[0]/(rounds*copies), sums[1]/(rounds*copies),
-		ratios[middle], ratios[middle-spread], ratios[middle+spread])
-	b.ReportMetric(ratios[middle], "ratio")
+	return (ratios[(len(ratios)-1)/2] + ratios[len(ratios)/2]) / 2
+}
+
+// describeMean gives the mean with two standard errors.
+func describeMean(values []float64) string {
+	var sum, squares float64
+	for _, v := range values {
+		sum, squares = sum+v, squares+v*v
+	}
+	n := float64(len(values))
+	return fmt.Sprintf("%.3f +- %.3f", sum/n, 2*math.Sqrt((squares-sum*sum/n)/(n-1)/n))
 }
 
 var commitBefore = flag.String("before", fixture.Releases()[len(fixture.Releases())-1],
@@ -79,8 +115,8 @@ func writeCostProject(b *testing.B) string {
 	b.Helper()
 	dir := b.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
-		"meshnode.yaml": {Data: []byte("apps: [{ name: shop, script: server.js, paths: [/] }]")},
-		"server.js":     {Data: []byte("require('http').createServer((req, res) => res.end('ok')).listen(3000)")},
+		"meshnode.yaml": {Data: []byte("apps: [{ name: shop, script: server.js, paths: [/], rollout: { watch: 0 } }]")},
+		"server.js":     {Data: []byte("require('http').createServer((req, res) => res.end('{}')).listen(3000)")},
 
 		"build/client/assets/vendor-0a1b2c3d.js":   {Data: []byte("// vendor")},
 		"build/client/assets/manifest-0a1b2c3d.js": {Data: []byte("// manifest")},
