@@ -5,10 +5,10 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 	"testing/fstest"
@@ -19,35 +19,41 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// BenchmarkUnchangedAssets compares the node's CPU time for a request with that of the commit -before, in turn. A process keeps its luck
-// with memory and cores, so each iteration starts new ones, and a second process of that commit shows what luck alone does.
+// BenchmarkUnchangedAssets compares the node's CPU time for a request with that of the commit -before. A process keeps its luck with
+// memory and cores, so each iteration starts new ones, and a second process of that commit shows what luck alone does.
 func BenchmarkUnchangedAssets(b *testing.B) {
 	lab.NeedNode(b)
-	const rounds = 12
 	programs := []string{lab.Release(b, *commitBefore), lab.Binary(b), lab.Release(b, *commitBefore)}
 	l, dir := lab.New(b, len(programs)), writeCostProject(b)
 	var now, control []float64
 	for iteration := 0; b.Loop(); iteration++ {
-		nodes, costs, client := make([]*lab.Node, len(programs)), make([][]float64, len(programs)), l.Client(false)
+		nodes, client := make([]*lab.Node, len(programs)), l.Client(false)
 		for i, program := range programs {
 			nodes[i] = l.Host((i+iteration)%len(programs) + 1).Prepare()
-			nodes[i].Program = program
+			nodes[i].Program = copyProgram(b, program)
 		}
 		deployTwice(b, nodes, dir)
-		for round := range rounds + 1 {
-			for turn := range nodes {
-				i := (round + turn) % len(nodes)
-				costs[i] = append(costs[i], measureRequest(b, client, nodes[i]))
-			}
-		}
-		now, control = append(now, medianRatio(costs[1][1:], costs[0][1:])), append(control, medianRatio(costs[2][1:], costs[0][1:]))
+		measureRequests(b, client, nodes) // for the workers' compilers, and until the former worker has ended
+		costs := measureRequests(b, client, nodes)
+		now, control = append(now, costs[1]/costs[0]), append(control, costs[2]/costs[0])
 		for _, n := range nodes {
-			if err := errors.Join(n.Stop(time.Minute), os.RemoveAll(n.Dir)); err != nil {
+			if err := errors.Join(n.Stop(time.Minute), os.RemoveAll(n.Dir), os.Remove(n.Program)); err != nil {
 				b.Fatal(err)
 			}
 		}
 	}
 	b.Logf("now to before: %s; before to before: %s", describeMean(now), describeMean(control))
+}
+
+// copyProgram keeps two processes of one file from sharing its pages in the processor's caches.
+func copyProgram(b *testing.B, program string) string {
+	b.Helper()
+	path := filepath.Join(b.TempDir(), "meshnode")
+	raw, err := os.ReadFile(program)
+	if err = errors.Join(err, os.WriteFile(path, raw, 0o755)); err != nil {
+		b.Fatal(err)
+	}
+	return path
 }
 
 // deployTwice starts each node by itself, and gives it two releases with the same assets.
@@ -67,34 +73,35 @@ func deployTwice(b *testing.B, nodes []*lab.Node, dir string) {
 	}
 }
 
-// measureRequest returns the node's CPU time for a request of four clients, half of them for a script.
-func measureRequest(b *testing.B, client *http.Client, n *lab.Node) float64 {
+// measureRequests returns each node's CPU time for the same requests, half of them for a script. The clients change the node with every
+// request, because the machine's speed changes within a second.
+func measureRequests(b *testing.B, client *http.Client, nodes []*lab.Node) []float64 {
 	b.Helper()
-	const clients, requests = 4, 200
-	begun := n.CPU()
+	const clients, requests = 8, 500
+	costs := make([]float64, len(nodes))
+	for i, n := range nodes {
+		costs[i] = -n.CPU().Seconds()
+	}
 	var all sync.WaitGroup
-	for range clients {
+	for seed := range uint64(clients) {
 		all.Go(func() {
+			random := rand.New(rand.NewPCG(55, seed))
 			for i := range requests {
 				path := []string{"/api/version", "/assets/vendor-0a1b2c3d.js"}[i%2]
-				if _, err := traffic.GetText(client, n.URL(80, path)); err != nil {
-					b.Error(err)
-					return
+				for _, turn := range random.Perm(len(nodes)) {
+					if _, err := traffic.GetText(client, nodes[turn].URL(80, path)); err != nil {
+						b.Error(err)
+						return
+					}
 				}
 			}
 		})
 	}
 	all.Wait()
-	return float64(n.CPU()-begun) / (clients * requests)
-}
-
-func medianRatio(of, to []float64) float64 {
-	ratios := make([]float64, len(of))
-	for i := range ratios {
-		ratios[i] = of[i] / to[i]
+	for i, n := range nodes {
+		costs[i] += n.CPU().Seconds()
 	}
-	slices.Sort(ratios)
-	return (ratios[(len(ratios)-1)/2] + ratios[len(ratios)/2]) / 2
+	return costs
 }
 
 // describeMean gives the mean with two standard errors.

@@ -38,18 +38,11 @@ type canaryVisit struct {
 	path []byte
 }
 
-// startCanaryVisit chooses the side of a client's request; nil if the site has no canary.
-func startCanaryVisit(s *shard, r *http1.Request, m *routing) *canaryVisit {
-	if m.site.inner.canary == nil {
-		return nil
-	}
-	canary := m.site.inner.canary.Load()
-	if canary == nil {
-		return nil
-	}
-	v := &canaryVisit{Canary: canary, secure: m.secure, wantsPage: bytes.Contains(field(&r.Head, "accept"), []byte("text/html")),
+// startVisit chooses the side of a client's request.
+func (c *Canary) startVisit(s *shard, r *http1.Request, m *routing) *canaryVisit {
+	v := &canaryVisit{Canary: c, secure: m.secure, wantsPage: bytes.Contains(field(&r.Head, "accept"), []byte("text/html")),
 		browser: field(&r.Head, "sec-fetch-dest") != nil || field(&r.Head, "referer") != nil}
-	if value := cookieOf(r, canary.Cookie); value != "" {
+	if value := cookieOf(r, c.Cookie); value != "" {
 		for _, key := range s.e.o.Secrets() {
 			for _, side := range [...]balancer.Side{balancer.StableSide, balancer.TrialSide} {
 				if value == v.cookieValue(s, key, side) {
@@ -59,9 +52,9 @@ func startCanaryVisit(s *shard, r *http1.Request, m *routing) *canaryVisit {
 		}
 	}
 	switch {
-	case v.cookie != balancer.AnySide || canary.Share == 0:
+	case v.cookie != balancer.AnySide || c.Share == 0:
 		v.side = v.cookie
-	case random()%100 < uint64(canary.Share):
+	case random()%100 < uint64(c.Share):
 		v.side = balancer.TrialSide
 	default:
 		v.side = balancer.StableSide
@@ -92,7 +85,7 @@ func putOffFile(x *exchange, file Presence, path []byte) bool {
 // resumeFile serves the file that was put off if no peer was picked, and reports whether there is one. The worker may not serve files.
 func resumeFile(x *exchange) bool {
 	v := x.about.sticky.canary
-	if v == nil || v.file == Absent || x.claimed && x.r.Target.Kind == balancer.KindPeer {
+	if v.file == Absent || x.claimed && x.r.Target.Kind == balancer.KindPeer {
 		return false
 	}
 	file := v.file

@@ -46,8 +46,12 @@ func (x *exchange) describe(r *http1.Request, m *routing) {
 	if m.site.SendsProxy {
 		x.about.local = c.localAddress(r)
 	}
+	if holder := m.site.inner.canary; holder != nil && !fromPeer {
+		if canary := holder.Load(); canary != nil {
+			x.about.sticky.canary = canary.startVisit(c.s, r, m)
+		}
+	}
 	if !fromPeer {
-		x.about.sticky.canary = startCanaryVisit(c.s, r, m)
 		x.about.encoding.gzip = m.site.Compress && r.Minor > 0 && takesGzip(r)
 		x.about.encoding.weakTags = x.about.encoding.gzip && bytes.Contains(field(&r.Head, "if-none-match"), []byte(`W/"`))
 		if x.record.begun = c.s.now(); m.site.Log != nil {

@@ -50,7 +50,8 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 	if rules := c.rules(m.site); rules != nil && rules.Strip != "" {
 		strip(r, m.path, rules.Strip)
 	}
-	if m.site.Files != nil && m.port == 0 && readsFile(r) && !m.sources.noFiles {
+	idle := m.site.inner.filesIdle
+	if m.site.Files != nil && (idle == nil || !idle.Load()) && m.port == 0 && readsFile(r) && !m.sources.noFiles {
 		m.file = m.site.Files.Look(r.Path)
 	}
 	return m, nil

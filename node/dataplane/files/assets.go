@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"meshnode/node/config/secretfile"
@@ -17,6 +18,8 @@ import (
 type Assets interface {
 	// Look reports whether an app's asset may have to answer for a path, as it stands in a request. It does not wait.
 	Look(app string, path []byte) bool
+	// Idle returns a flag that is true while Look has nothing for an app.
+	Idle(app string) *atomic.Bool
 	// Find reports whether one must answer, and can. It waits within a limit.
 	Find(app, path string) bool
 	// Open opens an asset by its decoded path. It fails with fs.ErrNotExist if there is none.

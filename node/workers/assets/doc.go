@@ -4,6 +4,6 @@
 //
 // Errors: what cannot be loaded is logged and tried again. Meanwhile the app answers.
 //
-// Read frameworks.go, layout.go and names.go (what is public), manifest.go, ledger.go (which releases), site.go, table.go (requests),
-// keeper.go, loading.go, peers.go, then report.go.
+// Read frameworks.go, layout.go and names.go (what is public), manifest.go, ledger.go (which releases), site.go,
+// table.go and idle.go (requests), keeper.go, loading.go, peers.go, then report.go.
 package assets

@@ -35,6 +35,7 @@ type Options struct {
 type Keeper struct {
 	o       Options
 	tables  sync.Map // *table by app
+	idle    idleFlags
 	waiting atomic.Int32
 	counts  struct{ served, failed, dropped atomic.Uint64 }
 	checks  chan struct{} // has a value when due has names
@@ -157,7 +158,7 @@ func (k *Keeper) publish(ctx context.Context, s *site) {
 	} else {
 		k.tables.Store(s.name, t)
 	}
-	if old != nil {
+	if k.updateIdle(s.name); old != nil {
 		close(old.replaced)
 	}
 	if s.timer != nil {

@@ -32,7 +32,7 @@ type table struct {
 
 // isIdle reports whether the app answers every request.
 func (t *table) isIdle() bool {
-	return len(t.serving)+t.unloaded < 2 && len(t.former) == 0 && !t.pending
+	return t == nil || len(t.serving)+t.unloaded < 2 && len(t.former) == 0 && !t.pending
 }
 
 func (t *table) look(path string) (has, sure bool) {
@@ -75,7 +75,7 @@ func (k *Keeper) Look(app string, path []byte) bool {
 		return false
 	}
 	t := k.tableOf(app)
-	if t == nil || t.isIdle() {
+	if t.isIdle() {
 		return false
 	}
 	decoded, err := url.PathUnescape(string(path))
