@@ -143,7 +143,9 @@ func TestKeepAssetsZeroForgetsAll(t *testing.T) {
 	s.expectStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
 	s.keys = programKeys
 	s.release("4")
-	s.expectScripts(s.N, "3")
+	s.awaitStatus(s.N, scriptOf("cart", "3"), http.StatusNotFound) // the release that had the key may be the one that has leaked
+	s.release("5")
+	s.expectScripts(s.N, "4")
 	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
 }
 
