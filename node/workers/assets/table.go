@@ -43,10 +43,11 @@ func (t *table) look(path string) (has, sure bool) {
 		}
 	}
 	// While a serving release is unknown, it may have other bytes under a name without a hash.
-	switch _, f := t.find(path); {
-	case holders > 0:
+	if holders > 0 {
 		return holders < len(t.serving) || t.unloaded > 0 && isHashed(path), true
-	case f != nil && (len(t.serving) > 0 || isHashed(path)):
+	}
+	isFormer := slices.ContainsFunc(t.former, func(m *manifest) bool { return m.find(path) != nil })
+	if isFormer && (len(t.serving) > 0 || isHashed(path)) {
 		return true, true
 	}
 	return false, !t.pending || !isWorthWaiting(path)
