@@ -83,6 +83,11 @@ func (p *poll) wait(events []unix.EpollEvent, limit int, brisk bool, relays int)
 		n, _ = unix.EpollWait(p.epoll, events, limit) // a signal ends it early
 		return max(n, 0)
 	}
+	return p.waitInPoller(events, limit)
+}
+
+// waitInPoller is apart from wait because its closure moves the result to the heap, which a busy loop would pay for at each turn.
+func (p *poll) waitInPoller(events []unix.EpollEvent, limit int) (n int) {
 	p.limit(limit)
 	err := p.raw.Read(func(uintptr) bool {
 		n = nonblock.EpollWait(p.epoll, events, 0)

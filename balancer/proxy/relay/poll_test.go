@@ -27,3 +27,16 @@ func TestOnlyASmallLoopEntersGosPoller(t *testing.T) {
 		}
 	}
 }
+
+// A busy loop waits about twice for each request.
+func TestABusyLoopWaitsWithoutAllocating(t *testing.T) {
+	p, err := newPoll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+	events := make([]unix.EpollEvent, 1)
+	if n := testing.AllocsPerRun(10, func() { p.wait(events, 0, true, 1) }); n > 0 {
+		t.Errorf("%v allocations for one wait", n)
+	}
+}
