@@ -218,3 +218,15 @@ func TestTabFromBeforeTheCanaryStaysWithOneRelease(t *testing.T) {
 		t.Errorf("the tab has seen %v, and a program %v", byTab, byProgram)
 	}
 }
+
+// Each server has the script, so the one that sends it says nothing about the tab's release.
+func TestScriptPinsNoTabToARelease(t *testing.T) {
+	s := newShop(t, 2, rootKeys)
+	s.release("1")
+	s.release("2", "-canary", "10%")
+	for _, n := range s.nodes {
+		if a := s.expectStatus(n, scriptOf("cart", "1"), http.StatusOK, "Sec-Fetch-Dest: script"); a.header.Get("Set-Cookie") != "" {
+			t.Errorf("%s: %v", n.Name, a.header)
+		}
+	}
+}

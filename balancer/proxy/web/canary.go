@@ -104,8 +104,9 @@ func (v *canaryVisit) markAnswer(up *upstream, a *http1.Answer) {
 	}
 	kind := field(&a.Head, "content-type")
 	isPage := len(kind) >= len("text/html") && http1.Is(kind[:len("text/html")], "text/html") || kind == nil && v.wantsPage
-	// A tab that was opened before the canary may never load a page again.
-	isFirstCall := v.browser && v.cookie == balancer.AnySide && !shared(a) && field(&a.Head, "last-modified") == nil
+	// A tab that was opened before the canary may never load a page again. A file shows no side: each server may have it.
+	isFile := up.t.Kind == kindFiles || field(&a.Head, "last-modified") != nil
+	isFirstCall := v.browser && v.cookie == balancer.AnySide && !shared(a) && !isFile
 	sets := side != v.cookie && (isPage || isFirstCall)
 	caching := field(&a.Head, "cache-control")
 	isTried := side == balancer.TrialSide && (isPage ||
