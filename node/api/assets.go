@@ -46,8 +46,10 @@ type AssetRelease struct {
 	Bundle  string      `json:"bundle"`
 	Layout  AssetLayout `json:"layout"`
 	// Conditions are the guards and public folders that the site had. Without one of them, the files are no longer served.
-	Conditions []string  `json:"conditions,omitempty"`
-	Ended      time.Time `json:"ended,omitzero"` // when it stopped serving; zero while it serves
+	Conditions []string `json:"conditions,omitempty"`
+	// Openings are the guards that its locations lifted; nil if the server that wrote the entry does not record them.
+	Openings []string  `json:"openings,omitzero"`
+	Ended    time.Time `json:"ended,omitzero"` // when it stopped serving; zero while it serves
 }
 
 // AssetLayout says where a bundle may have public files. Folders are relative to its top, which is ".".

@@ -30,7 +30,7 @@ func balanceOf(app spec.App, node string) balancer.Settings {
 	s.Draws = orNothing(b.Draws, s.Draws)
 	s.Margin = orNothing(b.Margin, s.Margin)
 	s.ZoneMargin = orNothing(b.ZoneMargin, s.ZoneMargin)
-	if r := app.Rollout; hasCanary(r) {
+	if r := app.Rollout; r.HasCanary() {
 		s.Trial = balancer.Trial{Share: r.Share, Here: slices.Contains(r.Nodes, node), Nodes: " " + strings.Join(r.Nodes, " ") + " "}
 	}
 	return s

@@ -50,11 +50,9 @@ func (t *trials) follow(c *spec.Cluster, app spec.App) {
 	}
 }
 
-func hasCanary(r spec.Rollout) bool { return r.Open() && r.Hold+r.Share > 0 }
-
 // canaryOf returns an app's canary, or nil. The apps of a deployment share the cookie, so a page and its API are of one release.
 func canaryOf(c *spec.Cluster, app spec.App) *web.Canary {
-	if !hasCanary(app.Rollout) {
+	if !app.Rollout.HasCanary() {
 		return nil
 	}
 	owner, id := app.Name, fmt.Sprint(app.Created, "/", app.Release)

@@ -38,6 +38,11 @@ func (a Assets) KeepTime() time.Duration {
 	return Seconds(max(a.Keep, 0))
 }
 
+// KeepsAssets reports whether the nodes read an app's requests and may answer them with its files.
+func (a App) KeepsAssets() bool {
+	return !a.Bundle.IsZero() && a.Web.HTTP() && a.Web.Assets.KeepTime() > 0 && !a.AsksPassword()
+}
+
 func (a Assets) validate() error {
 	var problems []error
 	if !(a.Keep <= MaxKeepAssets.Seconds()) {

@@ -17,6 +17,9 @@ type Rollout struct {
 // Held reports whether the rollout goes no further until the release is promoted.
 func (r Rollout) Held() bool { return r.Open() && r.Hold > 0 && len(r.Nodes) >= r.Hold }
 
+// HasCanary reports whether the release is meant to stay on some nodes until it is promoted.
+func (r Rollout) HasCanary() bool { return r.Open() && r.Hold+r.Share > 0 }
+
 // Open reports whether some nodes are still to come.
 func (r Rollout) Open() bool { return r.Stable != 0 }
 

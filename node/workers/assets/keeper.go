@@ -121,7 +121,7 @@ func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, current bo
 	for _, name := range names {
 		app, s := c.Apps.Named(name), k.sites[name]
 		switch {
-		case keepsAssets(app):
+		case app.KeepsAssets():
 			if s == nil {
 				s = &site{name: name, loads: make(map[string]*load)}
 				k.sites[name] = s

@@ -123,35 +123,3 @@ func listRivals(c *spec.Cluster, app spec.App) (rivals []spec.App) {
 	}
 	return rivals
 }
-
-// listConditions names the guards and the public folders of a site.
-func listConditions(app spec.App) (all []string) {
-	addGuards := func(place string, r spec.Rules) {
-		// A list of denied addresses changes often, and keeps nothing private.
-		allows, denies := len(r.Allow) > 0 && !slices.Contains(r.Allow, spec.Anybody), slices.Contains(r.Deny, spec.Anybody)
-		for key, set := range map[string]bool{"allow": allows, "deny": denies, "basic_auth": len(r.Users) > 0} {
-			if set {
-				all = append(all, strings.TrimSpace(key+" "+place))
-			}
-		}
-	}
-	addGuards("", app.Web.Rules)
-	for place, l := range app.Web.Locations {
-		addGuards(place, l.Rules)
-	}
-	if app.AsksPassword() {
-		all = append(all, "password")
-	}
-	if app.Web.ClientCA != "" {
-		all = append(all, "client_ca")
-	}
-	layout := layoutOf(app)
-	if layout.Root != "" {
-		all = append(all, "root "+layout.Root)
-	}
-	for prefix, dir := range layout.Folders {
-		all = append(all, "assets "+prefix+" "+dir)
-	}
-	slices.Sort(all)
-	return all
-}

@@ -13,13 +13,16 @@ import (
 // maxFormerReleases is how many releases of a site are kept beside those that serve.
 const maxFormerReleases = 32
 
-// keepsAssets reports whether the nodes read an app's requests and may answer them with its files.
-func keepsAssets(app spec.App) bool {
-	return !app.Bundle.IsZero() && app.Web.HTTP() && app.Web.Assets.KeepTime() > 0 && !app.AsksPassword()
+// describeRelease returns the entry of an app's release, without its builds.
+func describeRelease(app spec.App) api.AssetRelease {
+	return api.AssetRelease{Release: app.Release, Bundle: app.Bundle.Name, Layout: layoutOf(app), Conditions: listConditions(app),
+		Openings: listOpenings(app.Web)}
 }
 
-// keyOf is the same for releases that have the same assets.
-func keyOf(r api.AssetRelease) string { return fmt.Sprint(r.Bundle, r.Layout) }
+// keyOf is the same for releases that have the same assets under the same conditions.
+func keyOf(r api.AssetRelease) string {
+	return fmt.Sprint(r.Bundle, r.Layout, r.Conditions, r.Openings)
+}
 
 func isServing(r api.AssetRelease) bool { return r.Ended.IsZero() }
 
@@ -46,7 +49,7 @@ func listServing(v appView, known []api.AssetRelease) (serving []api.AssetReleas
 		}
 	}
 	for _, a := range apps {
-		r := api.AssetRelease{Release: a.Release, Bundle: a.Bundle.Name, Layout: layoutOf(a), Conditions: listConditions(a)}
+		r := describeRelease(a)
 		r.Layout.Builds, _ = findBuilds(v.c, a)
 		if i := slices.IndexFunc(known, func(k api.AssetRelease) bool { return k.Release == r.Release }); i >= 0 {
 			r.Layout.Builds = without(r.Layout.Builds, without(r.Layout.Builds, known[i].Layout.Builds))
@@ -137,11 +140,6 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 // without returns the words of a list that another lacks.
 func without(all, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(word string) bool { return slices.Contains(others, word) })
-}
-
-// meetsConditions reports whether a release has all guards and folders of another.
-func meetsConditions(r, of api.AssetRelease) bool {
-	return len(without(of.Conditions, r.Conditions)) == 0
 }
 
 // dropOutdated orders releases, and removes those whose time is over or whose conditions the newest one has given up.

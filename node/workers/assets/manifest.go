@@ -23,6 +23,7 @@ type manifest struct {
 	sources []bundle.Name // the chunks from which a new server makes the same manifest
 	pieces  pieces        // of all assets, also after trimming: that server may trim otherwise
 	files   []assetFile   // ordered by URL
+	opaque  []string      // ordered URLs of links and shared paths: only the app knows what is there
 	omitted int           // assets beyond the limit
 	trimmed bool          // it lacks the files that a later release has
 }
@@ -82,7 +83,7 @@ func loadManifest(ctx context.Context, chunks Chunks, r api.AssetRelease) (*mani
 }
 
 func newManifest(b *openBundle, rules []rule, shared []string) *manifest {
-	m := &manifest{bundle: b.name}
+	m := &manifest{bundle: b.name, opaque: listOpaqueURLs(b, rules, shared)}
 	bundled := findBundlerFolders(b, rules)
 	for file, at := range b.regularFiles() {
 		if slices.ContainsFunc(shared, func(dir string) bool { return spec.Within(file, dir) }) {
@@ -109,6 +110,34 @@ func newManifest(b *openBundle, rules []rule, shared []string) *manifest {
 	slices.SortStableFunc(m.files, func(x, y assetFile) int { return strings.Compare(x.url, y.url) })
 	m.files = slices.Clone(slices.CompactFunc(m.files, func(x, y assetFile) bool { return x.url == y.url }))
 	return m
+}
+
+// listOpaqueURLs returns the URLs of the links and shared paths that are in a public folder or hold one.
+func listOpaqueURLs(b *openBundle, rules []rule, shared []string) (urls []string) {
+	paths := slices.Clone(shared)
+	for _, f := range b.index.Files {
+		if f.Link != "" {
+			paths = append(paths, f.Path)
+		}
+	}
+	for _, p := range paths {
+		for _, r := range rules {
+			if inside, ok := below(p, r.dir); (ok || spec.Within(r.dir, p)) && len(urls) < maxReleaseFiles {
+				urls = append(urls, path.Join(r.prefix, inside))
+			}
+		}
+	}
+	slices.Sort(urls)
+	return urls
+}
+
+// isOpaque reports whether a URL leads through a link or a shared path.
+func (m *manifest) isOpaque(url string) bool {
+	for ; ; url = path.Dir(url) {
+		if _, found := slices.BinarySearch(m.opaque, url); found || len(url) <= 1 {
+			return found
+		}
+	}
 }
 
 // findBundlerFolders returns the public folders that hold a hashed script, style or font.
@@ -150,7 +179,7 @@ func (m *manifest) find(url string) *assetFile {
 // trim returns the manifest without the files of releases that are kept for longer.
 func (m *manifest) trim(later []*manifest) *manifest {
 	trimmed := *m
-	trimmed.trimmed, trimmed.files = true, nil
+	trimmed.trimmed, trimmed.files, trimmed.opaque = true, nil, nil
 	for _, f := range m.files {
 		if !slices.ContainsFunc(later, func(l *manifest) bool { return l.find(f.url) != nil }) {
 			trimmed.files = append(trimmed.files, f)

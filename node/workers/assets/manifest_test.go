@@ -46,15 +46,21 @@ func newChunks(t *testing.T) localChunks {
 	return localChunks{depot, codec}
 }
 
-// pack makes a bundle of files like "name" or "name=text", and returns its name.
+// pack makes a bundle of files like "name", "name=text" or "link->target", and returns its name.
 func (c localChunks) pack(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, file := range files {
 		name, _, _ := strings.Cut(file, "=")
+		name, target, isLink := strings.Cut(name, "->")
 		full := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(full), 0o755),
-			os.WriteFile(full, []byte(strings.TrimPrefix(file, name+"=")), 0o644)); err != nil {
+		err := os.MkdirAll(filepath.Dir(full), 0o755)
+		if isLink {
+			err = errors.Join(err, os.Symlink(target, full))
+		} else {
+			err = errors.Join(err, os.WriteFile(full, []byte(strings.TrimPrefix(file, name+"=")), 0o644))
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -242,5 +248,32 @@ func TestReport(t *testing.T) {
 			!maps.Equal(r.Unlisted, map[string]string{"/assets": "admin/dist/assets"}) {
 			t.Errorf("%+v: %+v, %v", c, r, err)
 		}
+	}
+}
+
+func TestAppAnswersForWhatHasBecomeALinkOrShared(t *testing.T) {
+	chunks, app := newChunks(t), siteApp("web", "node @a.js")
+	app.Web.Assets.Folders = map[string]string{"/s": spec.InRelease + "/out/static"}
+	load := func(files ...string) []*manifest {
+		app.Bundle.Name = chunks.pack(t, files...)
+		m, err := loadManifest(t.Context(), chunks, describeRelease(app))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return []*manifest{m}
+	}
+	const dir = "out/static/"
+	former := load(dir+"config.js", dir+"themes/dark.css", dir+"uploads/a.js", dir+"uploads2/a.js")
+	app.Bundle.SharedPaths = []string{dir + "uploads"}
+	serving := load(dir+"config.js->live.js", dir+"live.js", dir+"themes->.")
+	for path, want := range map[string]bool{"/s/config.js": false, "/s/themes/dark.css": false, "/s/uploads/a.js": false,
+		"/s/uploads2/a.js": true} {
+		if has, _ := (&table{serving: serving, former: former}).look(path); has != want {
+			t.Errorf("the former release answers for %s: %v", path, has)
+		}
+	}
+	app.Bundle.SharedPaths = []string{"out"}
+	if has, _ := (&table{serving: load("a.js"), former: former}).look("/s/config.js"); has {
+		t.Error("the former release answers for a folder inside a shared one")
 	}
 }

@@ -74,7 +74,7 @@ func makeReport(ctx context.Context, chunks Chunks, c *spec.Cluster, app spec.Ap
 		}
 	}
 	if former, ok := c.Served(app.Name); ok && !former.App.Bundle.IsZero() && former.App.Bundle.Name != app.Bundle.Name {
-		report.GivenUp = without(listConditions(former.App), listConditions(app))
+		report.GivenUp = listGivenUp(describeRelease(former.App), describeRelease(app))
 		report.ActionsKeyChanged = hasOtherActionsKey(ctx, b, builds, former.App.Bundle.Name)
 	}
 	return report, nil

@@ -46,7 +46,8 @@ func (t *table) look(path string) (has, sure bool) {
 	if holders > 0 {
 		return holders < len(t.serving) || t.unloaded > 0 && isHashed(path), true
 	}
-	isFormer := slices.ContainsFunc(t.former, func(m *manifest) bool { return m.find(path) != nil })
+	isFormer := slices.ContainsFunc(t.former, func(m *manifest) bool { return m.find(path) != nil }) &&
+		!slices.ContainsFunc(t.serving, func(m *manifest) bool { return m.isOpaque(path) })
 	if isFormer && (len(t.serving) > 0 || isHashed(path)) {
 		return true, true
 	}
