@@ -66,31 +66,45 @@ func listOpenings(w spec.Web) []string {
 }
 
 // liftsGuard reports whether a location may lack a guard that its files would have without it. A location of a path inherits from the
-// site only, and one of file names from whatever is around it.
+// site only. One of file names inherits from whatever is around it, and hides those that rules.Named puts behind it.
 func liftsGuard(w spec.Web, place, key string) bool {
-	l, isPath := w.Locations[place], strings.Contains(place, "/")
+	l := w.Locations[place]
 	replaces := slices.Contains(l.Off, key) || key != "basic_auth" && len(l.Allow)+len(l.Deny) > 0
-	if !isPath || slices.Contains(listGuards(w.Rules), key) {
+	if isPath(place) && slices.Contains(listGuards(w.Rules), key) {
 		return replaces
 	}
-	for outer, o := range w.Locations {
-		if strings.HasPrefix(strings.TrimPrefix(place, "="), strings.TrimRight(outer, "/*")) && slices.Contains(listGuards(o.Rules), key) {
+	for other, o := range w.Locations {
+		hides := isPath(other) && isPath(place) && encloses(other, place) ||
+			!isPath(other) && !isPath(place) && place < other && len(l.Allow)+len(l.Deny)+len(l.Users) > 0
+		if hides && slices.Contains(listGuards(o.Rules), key) {
 			return true
 		}
 	}
-	return false
+	return replaces && !isPath(place)
+}
+
+// isPath tells a location of a path from one of file names.
+func isPath(place string) bool { return strings.Contains(place, "/") }
+
+// encloses reports whether the location of one path has the requests of another.
+func encloses(outer, inner string) bool {
+	inner = strings.TrimSuffix(strings.TrimPrefix(inner, "="), "*")
+	if letters, ok := strings.CutSuffix(outer, "*"); ok {
+		return strings.HasPrefix(inner, letters)
+	}
+	return spec.Within(inner, strings.TrimSuffix(outer, "/"))
 }
 
 // listGivenUp returns the guards and folders of a former release that a later one lacks, everywhere or in a location.
 func listGivenUp(former, later api.AssetRelease) []string {
 	lost := without(former.Conditions, later.Conditions)
-	if former.Openings == nil {
-		return lost
-	}
 	for _, opening := range without(later.Openings, former.Openings) {
-		key, _, _ := strings.Cut(opening, " ")
-		hadGuard := slices.ContainsFunc(former.Conditions, func(c string) bool { return strings.HasPrefix(c+" ", key+" ") })
-		if hadGuard && !slices.Contains(lost, opening) {
+		key, place, _ := strings.Cut(opening, " ")
+		wasGuarded := slices.ContainsFunc(former.Conditions, func(condition string) bool {
+			guard, guarded, _ := strings.Cut(condition, " ")
+			return guard == key && (!isPath(guarded) || !isPath(place) || encloses(guarded, place))
+		})
+		if wasGuarded && !slices.Contains(lost, opening) {
 			lost = append(lost, opening)
 		}
 	}

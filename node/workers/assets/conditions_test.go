@@ -15,7 +15,7 @@ func TestLocationThatLiftsAGuardGivesItUp(t *testing.T) {
 	noPassword, oneDenied := spec.Location{Off: []string{"basic_auth"}}, spec.Location{Rules: spec.Rules{Deny: []string{"10.0.0.1"}}}
 	anybody := []string{spec.Anybody}
 	allAllowed, allDenied := spec.Location{Rules: spec.Rules{Allow: anybody}}, spec.Location{Rules: spec.Rules{Deny: anybody}}
-	admin := spec.Web{Locations: locations{"/admin": {Rules: password}}}
+	admin, named := spec.Web{Locations: locations{"/admin": {Rules: password}}}, spec.Web{Locations: locations{"admin*": {Rules: password}}}
 	for name, c := range map[string]struct {
 		site  spec.Web
 		place string
@@ -27,7 +27,9 @@ func TestLocationThatLiftsAGuardGivesItUp(t *testing.T) {
 		"deny replaces allow":      {spec.Web{Rules: office}, "/a", oneDenied, []string{"allow /a"}},
 		"inside a guarded one":     {admin, "/admin/assets", spec.Location{MaxBody: 1}, []string{"basic_auth /admin/assets"}},
 		"by a file's name":         {admin, "*.js", noPassword, []string{"basic_auth *.js"}},
-		"beside a guarded one":     {admin, "/api", oneDenied, nil},
+		"beside a guarded one":     {admin, "/admin-help", oneDenied, nil},
+		"before a guarded name":    {named, "*.js", oneDenied, []string{"basic_auth *.js"}},
+		"behind a guarded name":    {named, "b*", oneDenied, nil},
 		"it inherits the password": {spec.Web{Rules: password}, "/a", oneDenied, nil},
 		"it denies all":            {spec.Web{Rules: office}, "*.map", allDenied, nil},
 		"there was no guard":       {spec.Web{}, "*.js", noPassword, nil},
@@ -36,28 +38,34 @@ func TestLocationThatLiftsAGuardGivesItUp(t *testing.T) {
 		former.Web, app.Web = c.site, c.site
 		app.Web.Locations = locations{c.place: c.added}
 		maps.Copy(app.Web.Locations, c.site.Locations)
-		present := describeRelease(app)
-		if got := listGivenUp(describeRelease(former), present); !slices.Equal(got, c.want) {
+		if got := listGivenUp(describeRelease(former), describeRelease(app)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q are given up, want %q", name, got, c.want)
-		}
-		if unrecorded := (api.AssetRelease{Conditions: present.Conditions}); !meetsConditions(present, unrecorded) {
-			t.Errorf("%s: a release of a ledger without openings is dropped", name)
 		}
 	}
 }
 
-func TestGuardThatComesAndGoesLosesNoSharedFile(t *testing.T) {
-	l := newTimeline()
+func TestNewPasswordWithAnOpenLocationGivesNothingUp(t *testing.T) {
+	former := api.AssetRelease{Conditions: []string{"basic_auth /admin"}}
+	later := api.AssetRelease{Conditions: []string{"basic_auth", "basic_auth /admin"}, Openings: []string{"basic_auth /health"}}
+	if lost := listGivenUp(former, later); len(lost) > 0 {
+		t.Errorf("%q are given up", lost)
+	}
+}
+
+func TestLedgerWithoutOpeningsIsCompletedFromTheHistory(t *testing.T) {
+	l, open := newTimeline(), spec.Location{Off: []string{"allow"}}
+	l.view.app.Web.Rules.Allow, l.view.app.Web.Locations = []string{"10.0.0.0/8"}, map[string]spec.Location{"/health": open}
 	for range 2 {
 		l.propose(false)
 		l.follow()
 	}
-	l.view.app.Web.Rules.Allow = []string{"10.0.0.0/8"}
-	l.follow()
+	for i := range l.ledger.Releases {
+		l.ledger.Releases[i].Openings = nil
+	}
+	table, _, _ := l.follow()
+	expectAnswered(t, "after the upgrade", table, 1)
 	l.propose(false)
-	l.view.app.Web.Rules.Allow = nil
-	l.ledger = followApp(l.ledger, l.view, l.now)
-	l.loadOf(l.ledger.Releases[0]).manifest = &manifest{files: []assetFile{{url: scriptOf(3)}}}
-	table, _ := l.load()
-	expectAnswered(t, "when the guard is gone", table, 1, 2, "vendor")
+	l.view.app.Web.Locations = map[string]spec.Location{"/health": open, "*.js": open}
+	table, _, _ = l.follow()
+	expectAnswered(t, "when the scripts are open to all", table)
 }

@@ -19,10 +19,8 @@ func describeRelease(app spec.App) api.AssetRelease {
 		Openings: listOpenings(app.Web)}
 }
 
-// keyOf is the same for releases that have the same assets under the same conditions.
-func keyOf(r api.AssetRelease) string {
-	return fmt.Sprint(r.Bundle, r.Layout, r.Conditions, r.Openings)
-}
+// keyOf is the same for releases that have the same assets.
+func keyOf(r api.AssetRelease) string { return fmt.Sprint(r.Bundle, r.Layout) }
 
 func isServing(r api.AssetRelease) bool { return r.Ended.IsZero() }
 
@@ -91,10 +89,18 @@ func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedge
 		default:
 			r.Ended = now
 		}
-		next.Releases = append(next.Releases, r)
+		next.Releases = append(next.Releases, completeOpenings(r, c.History[app.Name]))
 	}
 	next.Incomplete = next.Incomplete || missed
 	return next
+}
+
+// completeOpenings adds what a server of an older version has not recorded. A release that the history lacks counts as fully guarded.
+func completeOpenings(r api.AssetRelease, history []spec.Past) api.AssetRelease {
+	if i := slices.IndexFunc(history, func(past spec.Past) bool { return past.App.Release == r.Release }); r.Openings == nil && i >= 0 {
+		r.Openings = listOpenings(history[i].App.Web)
+	}
+	return r
 }
 
 func hasRelease(all []api.AssetRelease, r api.AssetRelease) bool {

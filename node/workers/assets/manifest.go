@@ -112,7 +112,8 @@ func newManifest(b *openBundle, rules []rule, shared []string) *manifest {
 	return m
 }
 
-// listOpaqueURLs returns the URLs of the links and shared paths that are in a public folder or hold one.
+// listOpaqueURLs returns the URLs of the links and shared paths that are in a public folder or hold one. Those of root are left
+// out: its real files come first anyway, and it would hide the folders of all other rules.
 func listOpaqueURLs(b *openBundle, rules []rule, shared []string) (urls []string) {
 	paths := slices.Clone(shared)
 	for _, f := range b.index.Files {
@@ -122,7 +123,7 @@ func listOpaqueURLs(b *openBundle, rules []rule, shared []string) (urls []string
 	}
 	for _, p := range paths {
 		for _, r := range rules {
-			if inside, ok := below(p, r.dir); (ok || spec.Within(r.dir, p)) && len(urls) < maxReleaseFiles {
+			if inside, ok := below(p, r.dir); (ok || spec.Within(r.dir, p)) && r.kind != rootRule && len(urls) < maxReleaseFiles {
 				urls = append(urls, path.Join(r.prefix, inside))
 			}
 		}

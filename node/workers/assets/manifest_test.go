@@ -276,4 +276,8 @@ func TestAppAnswersForWhatHasBecomeALinkOrShared(t *testing.T) {
 	if has, _ := (&table{serving: load("a.js"), former: former}).look("/s/config.js"); has {
 		t.Error("the former release answers for a folder inside a shared one")
 	}
+	app.Web.Root, app.Bundle.SharedPaths = spec.InRelease+"/public", []string{"public"}
+	if has, _ := (&table{serving: load("a.js"), former: former}).look("/s/config.js"); !has {
+		t.Error("a shared root hides the scripts of another folder")
+	}
 }
