@@ -75,13 +75,18 @@ func TestWorkerRecoversWhileOtherAppsStop(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
-	s := b.node(1, strings.Replace(hanging, "MS", "5000", 1))
+	// The test ends the block. After a fixed time, a worker that also waits for a CPU may be free again before it counts as blocked.
+	s := b.node(1, `require('http').createServer().listen(3000);
+		process.on('SIGUSR2', () => { while (!require('fs').existsSync('free')); });`)
 	s.Health.Hang = 2 * time.Second
 	b.start(s, StartFirst)
 	old := b.ready(1)
 	b.sup.StopApps(func(app string) bool { return app == "front" })
 	send(t, old.PID, syscall.SIGUSR2)
 	b.until("no connections", func(s Status) bool { return s.Busy.Ill != "" })
+	if err := os.WriteFile(filepath.Join(b.dir, "free"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	if st := b.until("recovery", func(s Status) bool { return s.Busy.Ill == "" }); st.PID != old.PID || st.Replacing != 0 {
 		t.Errorf("a stopping server has started a worker: %+v", st)
 	}
