@@ -19,7 +19,8 @@ const (
 	burstGap     = 5 * time.Millisecond  // in a burst, streams become free within this time of each other,
 	burstPart    = 4                     // or within this part of the last dial's time
 	freedPerDial = 8                     // in a burst, so many reused streams earn one dial
-	requestDelay = 2 * time.Millisecond  // a client's first bytes may come so long after its handshake
+	requestDelay = 2 * time.Millisecond  // a client's first bytes usually come within this time after its handshake
+	recheckLimit = time.Second           // the longest time between two checks for a request that comes later
 	stallLimit   = time.Second           // without a new or a free stream for so long, the queue does not move
 )
 
@@ -101,12 +102,19 @@ func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, erro
 	movedDeadline := func(now time.Time) time.Time { return d.Until.Add(max(0, min(now.Sub(begun), limit.Sub(d.Until)))) }
 	to.waiters.add(turn, requested)
 	p.serveWaiters(to)
+	var recheck <-chan time.Time
 	if !requested && len(turn) == 0 {
-		defer time.AfterFunc(requestDelay, func() { p.promote(to, turn, w) }).Stop()
+		recheck = time.After(requestDelay)
 	}
 	for due, closing, failed := d.Until, false, to.nextFailure(); ; {
 		p.mu.Unlock()
 		select {
+		case <-recheck:
+			if !p.promote(to, turn, w) {
+				recheck = time.After(min(3*time.Since(begun), recheckLimit)) // thousands of half-open clients must cost few checks
+			}
+			p.mu.Lock()
+			continue
 		case <-failed:
 			p.mu.Lock()
 			failed = to.nextFailure() // first, so that none is missed
@@ -133,10 +141,10 @@ func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, erro
 	}
 }
 
-// promote moves a waiter among those with a request, if its client has sent one by now.
-func (p *Pool) promote(to *peer, turn chan *stream, w waiter) {
+// promote moves a waiter among those with a request. It reports false if its client has sent none yet.
+func (p *Pool) promote(to *peer, turn chan *stream, w waiter) bool {
 	if !w.hasRequest() {
-		return
+		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,6 +152,7 @@ func (p *Pool) promote(to *peer, turn chan *stream, w waiter) {
 		to.waiters.add(turn, true)
 		p.serveWaiters(to)
 	}
+	return true
 }
 
 // serveWaiters hands out idle streams and permissions to dial. The lock is held.

@@ -107,8 +107,8 @@ func TestRequestsPassSilentClients(t *testing.T) {
 			wg.Go(func() { connect(speaksAt{}) })
 		}
 		synctest.Wait()
-		for _, delay := range []time.Duration{0, time.Millisecond} {
-			if took := connect(speaksAt(time.Now().Add(delay))); took > 100*time.Millisecond {
+		for _, delay := range []time.Duration{0, time.Millisecond, 10 * time.Millisecond, 200 * time.Millisecond} {
+			if took := connect(speaksAt(time.Now().Add(delay))); took > 100*time.Millisecond+4*delay.Truncate(requestDelay) {
 				t.Errorf("a request that came %s after its connection waited for %s", delay, took)
 			}
 		}
