@@ -33,6 +33,7 @@ type ear struct {
 	addr    string
 	half    int // half-open clients that are held (count)
 	honest  ask
+	relayed bool // each half-open client waits for a stream to a peer
 }
 
 // ask is one honest request on a connection of its own.
@@ -223,11 +224,11 @@ func TestHalfOpenClients(t *testing.T) {
 	sock := filepath.Join(n.Dir, "meshnode.sock")
 	direct, relayed := ask{"tcp", n.IP + ":3000", get}, ask{"tcp", door.IP + ":3000", get}
 	for _, e := range []ear{
-		{"an app's port", n, "tcp", n.IP + ":3000", 10000, direct},
-		{"an app's port, relayed", door, "tcp", door.IP + ":3000", 7000, relayed}, // two descriptors each, of 20,000
-		{"the peer port", n, "tcp", n.IP + ":7946", 10000, relayed},
-		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health}},
-		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"}},
+		{"an app's port", n, "tcp", n.IP + ":3000", 10000, direct, false},
+		{"an app's port, relayed", door, "tcp", door.IP + ":3000", 7000, relayed, true}, // two descriptors each, of 20,000
+		{"the peer port", n, "tcp", n.IP + ":7946", 10000, relayed, false},
+		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health}, false},
+		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"}, false},
 	} {
 		t.Run(e.name, func(t *testing.T) { siege(t, l, e, hosts) })
 	}
@@ -255,9 +256,27 @@ func manyAddresses(t *testing.T, l *lab.Lab) []netip.Addr {
 	return hosts
 }
 
+// awaitRelayQueue returns when all half-open clients have a stream to a peer. How long that takes depends on the machine's speed. A client
+// without a whole HTTP head waits behind them, and Node.js answers this one at once with 400.
+func awaitRelayQueue(t *testing.T, l *lab.Lab, e ear) {
+	last := ask{e.network, e.addr, "no request\n"}
+	lab.Eventually(t, 30*time.Second, func() error { return last.once(l) })
+}
+
+// awaitClosed returns when a server has closed the sockets of the half-open clients.
+func awaitClosed(t *testing.T, n *lab.Node, idle lab.Usage) {
+	const idleStreams = 1000 // the server keeps fewer to both peers
+	lab.Eventually(t, 20*time.Second, func() error {
+		if more := n.Usage().Files - idle.Files; more > idleStreams {
+			return fmt.Errorf("the server still has %d more descriptors", more)
+		}
+		return nil
+	})
+}
+
 func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 	const spell = 3 * time.Second
-	var quiet, arriving, hostile []time.Duration
+	var quiet, quietP99s, arriving, hostile []time.Duration
 	var failed, lost []error
 	opened := 0
 	idle := e.at.Usage()
@@ -265,6 +284,7 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 	for range 2 {
 		q, err := e.honest.times(l, spell)
 		quiet, failed = append(quiet, q...), append(failed, err...)
+		quietP99s = append(quietP99s, p99(q))
 		over, come := make(chan struct{}), make(chan struct{})
 		var wg sync.WaitGroup
 		wg.Go(func() { pester(l, e, hosts, over) })
@@ -280,9 +300,12 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 			}
 		})
 		k, end := besiege(l, e, hosts)
+		if e.relayed {
+			awaitRelayQueue(t, l, e)
+		}
 		close(come)
 		opened = max(opened, k)
-		time.Sleep(2 * time.Second) // what their coming has left to do
+		time.Sleep(2 * time.Second) // the workers accept them
 		h, err := e.honest.times(l, spell)
 		hostile = append(hostile, h...)
 		lost = append(lost, err...)
@@ -292,10 +315,11 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 		close(over)
 		end()
 		wg.Wait()
-		time.Sleep(time.Second) // the connections' ends
+		awaitClosed(t, e.at, idle)
+		time.Sleep(time.Second) // the workers close them
 	}
 	failed = append(failed, lost...)
-	a, b := p99(quiet), p99(hostile)
+	a, b := slices.Min(quietP99s), p99(hostile) // the end of the first siege can disturb the second quiet time, and would raise the limit
 	if opened < e.half*9/10 {
 		t.Errorf("only %d of %d half-open clients have connected", opened, e.half)
 	}
@@ -311,5 +335,9 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 	t.Logf("%s: %d half-open clients from %d addresses, junk and lone SYNs besides: %d of %d honest requests failed, "+
 		"p99 %.1f ms beside %.1f ms quiet (%.1f ms while they come, 1,000 a second); the server has %d descriptors and %d MB more then",
 		e.name, opened, len(hosts), len(failed), len(quiet)+len(arriving)+len(hostile)+len(failed), b.Seconds()*1e3, a.Seconds()*1e3, p99(arriving).Seconds()*1e3, most.Files-idle.Files, (most.RSS-idle.RSS)>>20)
-	suite.Measured(t, 60, "%s: p99 %.0f ms (quiet %.0f)", e.name, b.Seconds()*1e3, a.Seconds()*1e3)
+	result := fmt.Sprintf("%s: %.0f ms (quiet %.0f)", e.name, b.Seconds()*1e3, a.Seconds()*1e3)
+	if e.relayed {
+		result += fmt.Sprintf(", %.0f ms while they arrive", p99(arriving).Seconds()*1e3)
+	}
+	suite.Measured(t, 60, "%s", result)
 }
