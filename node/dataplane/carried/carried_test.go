@@ -42,3 +42,28 @@ func TestMarksOfSeveralProcesses(t *testing.T) {
 		t.Errorf("left: %v, %v", left, err)
 	}
 }
+
+func TestResetReachesEveryMarkOfOneWorker(t *testing.T) {
+	folder := t.TempDir()
+	if err := os.Mkdir(filepath.Join(folder, "run"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	marks := make(map[*os.File]string)
+	for _, worker := range []string{"a", "a", "b"} {
+		f, err := Lock(folder, worker)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		marks[f] = worker
+	}
+	Sweep(folder) // leaves the marks that are held
+	if err := RequestReset(folder, "a"); err != nil {
+		t.Fatal(err)
+	}
+	for f, worker := range marks {
+		if got, want := ResetRequested(f), worker == "a"; got != want {
+			t.Errorf("reset requested for %s: got %v, want %v", worker, got, want)
+		}
+	}
+}

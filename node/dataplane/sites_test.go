@@ -1,0 +1,257 @@
+package dataplane
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"meshnode/balancer/proxy"
+	"meshnode/balancer/proxy/web"
+	"meshnode/node/api"
+	"meshnode/node/dataplane/files"
+	"meshnode/node/dataplane/rules"
+	"meshnode/node/supervisor"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// get asks the HTTP port of the sites, and returns the status and the body.
+func (p *testPlane) get(host, path string) string {
+	p.t.Helper()
+	r, err := http.NewRequestWithContext(p.t.Context(), http.MethodGet, "http://"+p.http.String()+path, nil)
+	must(p.t, err)
+	r.Host = host
+	resp, err := (&http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: time.Minute}).RoundTrip(r)
+	must(p.t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	must(p.t, err)
+	return fmt.Sprint(resp.StatusCode, " ", resp.Header.Get("X-Site"), resp.Header.Get("Location"), " ", string(body))
+}
+
+func testSiteServesByItsRules(t *testing.T, p *testPlane) {
+	root := t.TempDir()
+	for _, name := range []string{"file.txt", "denied.html", "closed.html"} {
+		must(t, os.WriteFile(filepath.Join(root, name), []byte("text of "+name), 0o600))
+	}
+	echo := func(name string) netip.AddrPort {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = fmt.Fprint(w, name, " ", r.URL.Path, " ", r.Header.Get("X-In"))
+		}))
+		t.Cleanup(s.Close)
+		return netip.MustParseAddrPort(s.Listener.Addr().String())
+	}
+	app := p.put(siteApp("web", spec.Web{Hosts: []string{"a.test"}, TLS: spec.TLSOff, Root: root,
+		Edge:      spec.Edge{MaintenancePage: filepath.Join(root, "closed.html"), AccessLog: true},
+		Redirects: []spec.Redirect{{From: "/old", To: "https://b.test/new", Code: 308}},
+		Rules: spec.Rules{Headers: []string{"X-Site: yes"}, RequestHeaders: []string{"X-In: added"},
+			ErrorPages: map[string]string{"403": filepath.Join(root, "denied.html")}},
+		Locations: map[string]spec.Location{
+			"/api":     {Rules: spec.Rules{StripPath: true}, Port: int(echo("second").Port())},
+			"/denied":  {Rules: spec.Rules{Deny: []string{"127.0.0.1"}}},
+			"/allowed": {Rules: spec.Rules{Allow: []string{"127.0.0.0/8"}}},
+			"/limited": {RateLimit: spec.Rate{Requests: 1, Seconds: 3600}},
+			"*.bak":    {Rules: spec.Rules{Deny: []string{"all"}}},
+		}}))
+	check(t, "follows before", p.Follows(app), false)
+	p.requests.follow()
+	check(t, "follows after", p.Follows(app), true)
+	p.routes.Route(supervisor.Worker{ID: "web/0#1", App: "web", Mode: supervisor.ModePort, Serves: true, Addr: echo("first").String()})
+	want := func(path, prefix string) {
+		t.Helper()
+		if got := p.get("a.test", path); !strings.HasPrefix(got, prefix) {
+			t.Errorf("%s: got %q, want it to begin with %q", path, got, prefix)
+		}
+	}
+	want("/x", "200 yes first /x added")
+	want("/file.txt", "200 yes text of file.txt")
+	want("/api/x", "200 yes second /x added")
+	want("/allowed", "200 yes first")
+	want("/denied", "403 yes text of denied.html")
+	want("/x.bak", "403")
+	want("/allowed/x.bak", "403")
+	want("/old", "308 yeshttps://b.test/new")
+	want("/limited", "200")
+	p.requests.follow()
+	want("/limited", "429")
+	want("/x", "200")
+	check(t, "open access logs", len(p.requests.sites.journals), 1)
+	app.Stopped, app.Web.AccessLog = true, false
+	p.put(app)
+	p.requests.follow()
+	want("/x", "503")
+	check(t, "access logs once it is off", len(p.requests.sites.journals), 0)
+	p.apply(fsm.Command{Delete: &fsm.Delete{Name: "web", PrevModified: fsm.Any}})
+	p.requests.follow()
+	check(t, "files and trials left", len(p.requests.sites.files)+len(p.requests.sites.trials.byApp), 0)
+	check(t, "ports left beside the one for TLS", p.openPorts(""), 1)
+}
+
+func testSiteCarriesTheAppsSettings(t *testing.T, p *testPlane) {
+	app := siteApp("web", spec.Web{Hosts: []string{"a.test"}, Sticky: spec.StickyCookie, MaxBody: 7, Protocol: spec.ProtocolGRPC,
+		Edge: spec.Edge{Compress: true, ResponseTimeout: 3, ClientCA: "ca"}})
+	app.Stopped, app.Process.SendProxy = true, spec.SendProxyV1
+	app.Clients = spec.Clients{PerClient: 1, TrustedProxies: []string{"10.0.0.0/8"}}
+	s := p.requests.site(app, rules.Part{Web: app.Web}, siteFiles{})
+	check(t, "has hooks", s.Enter != nil && s.Judge != nil && s.Picker == p.Balancer.Picker("web"), true)
+	s.Enter, s.Judge, s.Picker = nil, nil, nil
+	check(t, "site", *s, web.Site{App: "web", Secure: true, Cookie: true, MaxBody: 7, Edge: web.Edge{Compress: true,
+		Patience: 3 * time.Second, Stopped: true, Clients: "ca", Workers: web.GRPC, SendsProxy: true,
+		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
+	check(t, "gRPC at another port", p.requests.site(app, rules.Part{Web: app.Web, Port: 1}, siteFiles{}).Workers == web.GRPC, false)
+	check(t, "default patience", patience(spec.Web{}), spec.DefaultResponseSeconds*time.Second)
+	check(t, "patience with gRPC", patience(spec.Web{Protocol: spec.ProtocolGRPC}), 0)
+	check(t, "unlimited patience", patience(spec.Web{Edge: spec.Edge{ResponseTimeout: -1}}), 0)
+	guard := func(hash string) *web.Guard {
+		p.requests.sites.guards.turn()
+		return p.requests.rules(app, rules.Part{Web: spec.Web{Rules: spec.Rules{Users: map[string]string{"ann": hash}}}}, siteFiles{}).Guard
+	}
+	before := guard("a")
+	check(t, "the guard lasts until a password changes", before != nil && guard("a") == before && guard("b") != before, true)
+}
+
+func testPassthroughHostsAndOwnPorts(t *testing.T, p *testPlane) {
+	p.put(siteApp("through", spec.Web{Hosts: []string{"a.test", "*.b.test"}, TLS: spec.TLSPassthrough}))
+	p.put(siteApp("own", spec.Web{Protocol: spec.ProtocolHTTP}))
+	p.requests.follow()
+	port := int(p.https.Port())
+	for host, want := range map[string]int{"a.test": port, "x.b.test": port, "certified.test": port, "b.test": 0, "x.y.b.test": 0} {
+		check(t, "TLS port of "+host, p.requests.secure(host), want)
+	}
+	for app, want := range map[string]bool{"": true, "own": true, "through": false, "unknown": false} {
+		check(t, "reads requests of "+app, p.requests.Wants(app, ""), want)
+	}
+	p.cluster.Draining.Store(true)
+	p.requests.follow()
+	check(t, "ports while draining", p.openPorts(""), 0)
+}
+
+func testClosedSitePortWarns(t *testing.T, p *testPlane) {
+	p.put(siteApp("web", spec.Web{Paths: []string{"/"}}))
+	p.requests.follow()
+	check(t, "warnings at first", len(p.requests.warnings()), 0)
+	for _, tc := range []struct {
+		port   int
+		remedy string
+	}{{takenPort(t), "end the program"}, {p.reserve("plain", "key").Port, "give plain another port"}} {
+		p.apply(fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.SettingHTTPPort: fmt.Sprint(tc.port)}}})
+		p.requests.follow()
+		w := p.requests.warnings()
+		if len(w) != 1 || !w[0].Sites || !strings.Contains(w[0].What, fmt.Sprint(tc.port)) || !strings.HasPrefix(w[0].Remedy, tc.remedy) {
+			t.Errorf("got %+v, want one warning about port %d with remedy %q", w, tc.port, tc.remedy)
+		}
+	}
+	check(t, "remedy names setcap", strings.Contains(portWarning("h1", port{fault: syscall.EACCES}).Remedy, "setcap"), true)
+}
+
+func TestTrialCountsAnswersByRelease(t *testing.T) {
+	q := &requests{routes: newRoutes(base{}, nil, forgetful{})}
+	p, judge, c := &Plane{requests: q}, q.judge("web"), &spec.Cluster{}
+	q.routes.takes = map[string]supervisor.Worker{"old": {Release: 1}, "new": {Release: 2}}
+	judge("old", 500)
+	app := spec.App{Name: "web", Standing: spec.Standing{Created: 7, Release: 2}}
+	app.Rollout = spec.Rollout{Stable: 1, Share: 10, Nodes: []string{"h1"}}
+	q.sites.trials.follow(c, app)
+	judge("old", 499)
+	judge("new", 200)
+	judge("new", 500)
+	judge("unknown", 500)
+	q.sites.trials.follow(c, app)
+	check(t, "answers", p.Answers()["web"], map[uint64]api.Answers{1: {Requests: 1}, 2: {Requests: 2, Failed: 1}})
+	canary := q.sites.trials.of("web").canary.Load()
+	check(t, "canary", *canary, web.Canary{ID: "7/2", Cookie: canary.Cookie, Share: 10, Nodes: []string{"h1"}})
+	for _, counter := range []*uint64{&app.Release, &app.Created} {
+		judge("new", 200)
+		*counter++
+		q.sites.trials.follow(c, app)
+		check(t, "answers in the next trial", len(p.Answers()["web"]), 0)
+	}
+	app.Name = "other"
+	check(t, "another app has the same cookie", canaryOf(c, app).Cookie == canary.Cookie, false)
+	q.sites.trials.follow(c, spec.App{Name: "web"})
+	check(t, "over with the rollout", len(p.Answers()) == 0 && q.sites.trials.of("web").canary.Load() == nil, true)
+}
+
+func TestHandshakesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g greets
+		g.begin()
+		finish := make(chan struct{})
+		for i := range greetsMost + 1 {
+			check(t, "started", g.start(func() { <-finish }), i < greetsMost)
+		}
+		close(finish)
+		synctest.Wait()
+		check(t, "started once there is room", g.start(func() { <-g.ctx.Done() }), true)
+		begun := time.Now()
+		g.awaitSorted()
+		g.unsorted.Add(1)
+		g.awaitSorted()
+		check(t, "wait for a silent client", time.Since(begun), time.Second)
+		g.end()
+		check(t, "started after the end", g.start(func() {}), false)
+	})
+}
+
+func testWorkerThatSpeaksTLSIsWarnedOf(t *testing.T, p *testPlane) {
+	p.put(siteApp("web", spec.Web{Paths: []string{"/"}}))
+	p.routes.Route(supervisor.Worker{ID: "web/0#1", App: "web"})
+	q := ways{p.requests}
+	check(t, "an unknown worker speaks TLS", q.speaksTLS(web.At{App: "web", Worker: "unknown"}), false)
+	q.sites.greeted.byID = map[string]bool{"web/0#1": false}
+	check(t, "warnings about a plain worker", len(q.unreached(api.Scope{}, time.Now())), 0)
+	q.sites.greeted.byID = map[string]bool{"web/0#1": true, "ended": true}
+	q.silent(web.At{App: "web", Worker: "web/0#1"})
+	check(t, "workers remembered", q.sites.greeted.byID, map[string]bool{"web/0#1": true})
+	if w := q.unreached(api.Scope{}, time.Now()); len(w) != 1 || !strings.HasSuffix(w[0].What, "web/0 on h1: it speaks TLS itself") {
+		t.Errorf("got %+v, want a warning about web/0", w)
+	}
+}
+
+// testAssets has one file, /old.js of the app web.
+type testAssets struct{ files.Assets }
+
+func (a testAssets) Look(app string, path []byte) bool { return a.Find(app, string(path)) }
+func (testAssets) Find(app, path string) bool          { return app == "web" && path == "/old.js" }
+
+func TestFileSourceWithAssetsOnly(t *testing.T) {
+	f := newFileSource(files.Source{App: "web", Assets: testAssets{}}, nil)
+	for path, want := range map[string]web.Presence{"/old.js": web.MaybeAsset, "/other.js": web.Absent} {
+		check(t, "look for "+path, f.Look([]byte(path)), want)
+		check(t, "find "+path, f.Find(path), want == web.MaybeAsset)
+	}
+	check(t, "has pages", f.HasPages(), false)
+}
+
+func testSiteFilesLastUntilTheirPathChanges(t *testing.T, p *testPlane) {
+	app := siteApp("web", spec.Web{Root: t.TempDir(), Edge: spec.Edge{MaintenancePage: filepath.Join(t.TempDir(), "a")}})
+	for name, change := range map[string]func(){"": func() {}, "root": func() { app.Web.Root += "/b" },
+		"page": func() { app.Web.MaintenancePage += "b" }} {
+		before := p.requests.filesOf("web", app)
+		change()
+		check(t, "the same after a change of "+name, before.equal(p.requests.filesOf("web", app)), name == "")
+	}
+}
+
+func testFailedHandshakeGivesBackItsPlace(t *testing.T, p *testPlane) {
+	p.requests.o.TLS.Handshake = func(context.Context, *net.TCPConn) (net.Conn, error) { return nil, io.EOF }
+	for _, refused := range []bool{false, true} {
+		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+		must(t, err)
+		over := 0
+		p.requests.Serve(proxy.HTTPClient{Key: keyWebTLS, FD: fd, Over: func() { over++ }})
+		p.requests.greets.end() // waits for the handshake, and refuses the next client
+		check(t, fmt.Sprint("ends and unsorted, refused ", refused), [2]int{over, int(p.requests.greets.unsorted.Load())}, [2]int{1, 0})
+	}
+}
