@@ -27,3 +27,18 @@ func TestJoined(t *testing.T) {
 		}
 	}
 }
+
+func TestHasNewFailure(t *testing.T) {
+	for _, tc := range []struct {
+		before, now mesh.Status
+		want        bool
+	}{
+		{mesh.Alive, mesh.Failed, true}, {mesh.Suspect, mesh.Failed, true}, {mesh.Failed, mesh.Failed, false},
+		{mesh.Alive, mesh.Left, false}, {mesh.Alive, mesh.Suspect, false},
+	} {
+		members := func(s mesh.Status) map[string]mesh.Member { return map[string]mesh.Member{"b": {ID: "b-1", Status: s}} }
+		if got := hasNewFailure(members(tc.before), members(tc.now)); got != tc.want {
+			t.Errorf("from %v to %v: got %v, want %v", tc.before, tc.now, got, tc.want)
+		}
+	}
+}
