@@ -1,0 +1,150 @@
+package control
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"meshnode/mesh"
+	"meshnode/mesh/mux"
+	"meshnode/node/api"
+	"meshnode/node/cluster/join"
+	"meshnode/node/workers"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// fixture is the server h2 with four cores, a real configuration and no data plane.
+type fixture struct {
+	*apps
+	t *testing.T
+}
+
+// withServer runs a test in a bubble of synctest.
+func withServer(t *testing.T, test func(t *testing.T, f fixture)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		b := alone(t)
+		key, err := mux.NewKey()
+		must(t, err)
+		b.keys = join.NewKeyring(key)
+		b.o = Options{Joiner: &join.Joiner{Self: join.Self{Started: time.Now()}},
+			Workers:  workers.New(workers.Options{Cluster: b.cluster, Cores: 4}),
+			Insights: NewInsights(filepath.Join(t.TempDir(), "events"), b.cluster, b.keys, b.log),
+			Setting:  func(_ context.Context, _, value string) (string, error) { return value, nil }}
+		f := fixture{&apps{base: b, all: &overview{base: b}}, t}
+		f.setOthers()
+		test(t, f)
+	})
+}
+
+func member(name string, status mesh.Status) mesh.Member {
+	return mesh.Member{Name: name, ID: name + "-2", Status: status}
+}
+
+func temporaryMember(name string, status mesh.Status) mesh.Member {
+	return mesh.Member{Name: name, ID: name + "-" + mesh.TemporaryMark + "12345678", Status: status}
+}
+
+func (f fixture) setOthers(others ...mesh.Member) {
+	all := map[string]mesh.Member{"h2": member("h2", mesh.Alive)}
+	for _, m := range others {
+		all[m.Name] = m
+	}
+	f.cluster.SetMembers(all)
+}
+
+func (f fixture) commit(c fsm.Command) {
+	f.t.Helper()
+	_, err := f.cluster.Propose(f.t.Context(), c)
+	must(f.t, err)
+}
+
+func newApp(name, command string) spec.App {
+	return spec.App{Name: name, Command: []string{command}, Dir: "/"}.WithDefaults()
+}
+
+// put stores an app. If it serves, a new release begins a rollout.
+func (f fixture) put(app spec.App, serves bool) {
+	f.t.Helper()
+	f.commit(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Serves: serves, Time: 1000}})
+}
+
+func (f fixture) place(app spec.App, placed map[string]int) {
+	f.t.Helper()
+	f.put(app, false)
+	f.commit(fsm.Command{Place: &fsm.Place{App: app.Name, PrevModified: f.app(app.Name).Modified, Placed: placed}})
+}
+
+func (f fixture) app(name string) spec.App { return f.cluster.State().Apps.Named(name) }
+
+type pipeListener struct {
+	conns chan net.Conn
+	once  sync.Once
+}
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l.conns; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.conns) })
+	return nil
+}
+
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+// serve returns a client of routes that read parts of their path.
+func (f fixture) serve(routes []api.Route) *api.Client {
+	l := &pipeListener{conns: make(chan net.Conn)}
+	server := api.NewServer(api.Options{Routes: routes,
+		Access: api.Access{Caller: func(net.Conn) api.Caller { return api.Caller{Via: api.ViaSocket, Role: api.RoleAdmin} }}})
+	go func() { _ = server.Serve(l) }()
+	client := api.NewClient(func(context.Context) (net.Conn, error) {
+		near, far := net.Pipe()
+		l.conns <- far
+		return near, nil
+	})
+	f.t.Cleanup(func() { client.Close(); server.Close() })
+	return client
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func equal[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("%s (-want +got):\n%s", what, d)
+	}
+}
+
+func wantError(t *testing.T, err error, code, text string) {
+	t.Helper()
+	if err == nil || api.CodeOf(err) != code || !strings.Contains(err.Error(), text) {
+		t.Errorf("got error %v with code %q, want %q with code %q", err, api.CodeOf(err), text, code)
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func summaries(all []api.Warning) (out []string) {
+	for _, w := range all {
+		out = append(out, w.Code+": "+w.What)
+	}
+	return out
+}
