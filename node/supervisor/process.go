@@ -155,6 +155,9 @@ func program(name, dir string) (string, error) {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(dir, name)
 		}
+		if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {
+			return "", fmt.Errorf("%s is not on this server; copy it here, to the same path", name)
+		}
 		return name, nil
 	}
 	path, err := exec.LookPath(name)

@@ -33,6 +33,7 @@ func TestNeeds(t *testing.T) {
 	}{
 		"folder":      {lacking("/nowhere", "node", "/a.js"), api.CheckFinding, "web cannot be started on n: the app's folder /nowhere is not on this server", "copy the app here"},
 		"script":      {lacking(dir, "node", dir+"/a.js"), api.CheckFinding, dir + "/a.js is not on this server", "copy the app here"},
+		"binary":      {lacking(dir, "bin/server"), api.CheckFinding, dir + "/bin/server is not on this server", "copy it here"},
 		"program":     {lacking(dir, "no-such-program"), api.CheckFinding, "it is not in PATH", "install it there"},
 		"new":         {nodejs(t.Context(), "n", says("new", "echo v22.1.0"), "web"), api.CheckWell, "v22.1.0", ""},
 		"old":         {nodejs(t.Context(), "n", says("old", "echo v16.20.2"), "web"), api.CheckFinding, "web runs with Node.js v16.20.2 on n", "install a newer one there, then: meshnode reload web"},
