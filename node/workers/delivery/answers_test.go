@@ -1,0 +1,167 @@
+package delivery
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"meshnode/node/api"
+	"meshnode/node/bundle"
+	"meshnode/node/cluster/clustertest"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+func TestLimitsOfAnswers(t *testing.T) {
+	for text, want := range map[string]rate.Limit{"3": 3 << 20, "0": rate.Inf} {
+		if got := limitOf(&spec.Cluster{Settings: map[string]string{spec.SettingDeployRate: text}}); got != want {
+			t.Errorf("rate %s: got %v, want %v", text, got, want)
+		}
+	}
+	for _, count := range []int{maxNames, maxNames + 1} {
+		if _, err := parse(api.ChunkNames{Names: texts(make([]bundle.Name, count))}); (err != nil) != (count > maxNames) {
+			t.Errorf("%d names: got %v", count, err)
+		}
+	}
+}
+
+func TestCompleteNeedsEveryChunk(t *testing.T) {
+	d := opened(t)
+	name := packed(t, d, map[string]string{"app.js": "serve()"})
+	b := spec.Bundle{Name: name.String()}
+	if err := d.Complete(t.Context(), b); err != nil || !HasBundle(d, b.Name) || d.RootOf(t.Context(), b).Bytes != 7 {
+		t.Errorf("a whole bundle is not found (%v)", err)
+	}
+	_, index, err := NewChunkReader(d).Open(t.Context(), name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := index.Names()[0].String()
+	if err := os.Remove(filepath.Join(d.o.Folder, chunksFolder, text[:2], text[2:])); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Complete(t.Context(), b); api.CodeOf(err) != api.CodeNotFound || HasBundle(d, b.Name) {
+		t.Errorf("without a chunk: got %v, want not found", err)
+	}
+}
+
+func TestOnlyWhatIsToRunIsUnpacked(t *testing.T) { synctest.Test(t, testOnlyWhatIsToRunIsUnpacked) }
+
+func testOnlyWhatIsToRunIsUnpacked(t *testing.T) {
+	for _, tt := range []struct {
+		given          int
+		stopped, holds bool
+		parcels        int
+	}{{1, false, true, 1}, {0, false, true, 1}, {1, true, true, 1}, {0, false, false, 0}} {
+		d, runs := opened(t), tt.given > 0 && !tt.stopped
+		addStore(t, d)
+		d.o.Given, d.o.Holds = func(spec.App) int { return tt.given }, func(spec.App) bool { return tt.holds }
+		app := deployed(spec.Bundle{Name: packed(t, d, map[string]string{"a/app.js": "x"}).String(), Project: "shop"})
+		app.Dir, app.Stopped = spec.InRelease+"/a", tt.stopped
+		var work sync.WaitGroup
+		d.follow(t.Context(), &spec.Cluster{Index: 1, Apps: spec.NewApps(map[string]spec.App{"shop": app})}, &work)
+		work.Wait()
+		located, ok := d.Prepared(app)
+		if ok != runs || exists(located.Dir+"/app.js") != runs || (len(d.Arrived()) > 0) != runs || len(d.parcels) != tt.parcels {
+			t.Errorf("%+v: prepared %v in %s, %d parcels", tt, ok, located.Dir, len(d.parcels))
+		}
+		if s := d.State(app); (s != nil) != runs || runs && (!s.Ready || s.Folder != d.folder(app) || s.Shared != d.shared(app)) {
+			t.Errorf("%+v: got state %+v", tt, s)
+		}
+		_, release, held := HoldRelease(d, app)
+		if held {
+			release()
+		}
+		if held != runs || len(d.handOvers.running) > 0 {
+			t.Errorf("%+v: a command holds it: %v; afterwards: %v", tt, held, d.handOvers.running)
+		}
+		if d.follow(t.Context(), &spec.Cluster{Index: 2}, &work); len(d.parcels)+len(d.making) > 0 {
+			t.Errorf("%+v: a deleted app is still followed", tt)
+		}
+	}
+}
+
+func addStore(t *testing.T, d *Delivery) {
+	t.Helper()
+	st, err := clustertest.Open(t.Context(), t.TempDir(), "a-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = st.Close() })
+	d.o.Cluster.Store, d.o.Config = st, st.State
+}
+
+func TestAnswersArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := opened(t)
+		addStore(t, d)
+		set := fsm.Set{Values: map[string]string{spec.SettingDeployRate: "4"}}
+		if _, err := d.o.Cluster.Store.Apply(t.Context(), fsm.Command{Set: &set}); err != nil {
+			t.Fatal(err)
+		}
+		begun := time.Now()
+		for left := 1 << 20; left > 0; {
+			n, err := d.pace(t.Context(), left)
+			if err != nil || n > min(left, 9<<10) || n < min(left, 8<<10) {
+				t.Fatalf("got a piece of %d, %v; want the bytes of 2 ms", n, err)
+			}
+			left -= n
+		}
+		if got := time.Since(begun).Round(10 * time.Millisecond); got != time.Second/4 {
+			t.Errorf("1 MiB takes %v, want 250ms", got)
+		}
+	})
+}
+
+func TestFormerFoldersGoOnceNothingNeedsThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, running := opened(t), []uint64{1}
+		addStore(t, d)
+		d.o.Running = func(string) []uint64 { return running }
+		var folders []string
+		for _, text := range []string{"1", "2", "3"} {
+			app := deployed(spec.Bundle{Name: packed(t, d, map[string]string{"app.js": text}).String(), Project: "shop"})
+			app.Dir, app.Command = spec.InRelease, []string{"x"}
+			put := fsm.Put{App: app.WithDefaults(), PrevModified: fsm.Any, Time: 1, Serves: true}
+			if _, err := d.o.Cluster.Store.Apply(t.Context(), fsm.Command{Put: &put}); err != nil {
+				t.Fatal(err)
+			}
+			if a := d.o.Config().Apps.Named("shop"); a.Rollout.Open() {
+				done := fsm.Advance{App: "shop", Release: a.Release, Done: true}
+				if _, err := d.o.Cluster.Store.Apply(t.Context(), fsm.Command{Advance: &done}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			var work sync.WaitGroup
+			d.follow(t.Context(), d.o.Config(), &work)
+			work.Wait()
+			folders = append(folders, d.folder(app))
+		}
+		if d.collector.tidy() || !exists(folders[0]) {
+			t.Error("while a former worker drains, want its folder to stay, and another look")
+		}
+		running = []uint64{3}
+		if !d.collector.tidy() || exists(folders[0]) || exists(folders[0]+retiredSuffix) || exists(d.beside(folders[0], ledgersFolder)) {
+			t.Error("the oldest folder is not removed")
+		}
+		if !exists(folders[1]) || !exists(folders[2]) {
+			t.Error("the present folder, or that of a rollback, is gone")
+		}
+	})
+}
+
+func TestExportCarriesABundleOnce(t *testing.T) {
+	from, to := opened(t), opened(t)
+	b, export := spec.Bundle{Name: packed(t, from, map[string]string{"app.js": "x"}).String()}, from.NewExport()
+	if err := export.Add(t.Context(), b, func(body []byte) error { return to.keep(body) }); err != nil || !HasBundle(to, b.Name) {
+		t.Errorf("the bundle has not arrived (%v)", err)
+	}
+	if err := export.Add(t.Context(), b, func([]byte) error { return os.ErrExist }); err != nil {
+		t.Errorf("the second time: %v", err)
+	}
+}
