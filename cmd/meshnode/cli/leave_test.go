@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// membersOf makes a status of words like "a:alive:voter".
+func membersOf(words string) (status api.Status) {
+	for word := range strings.FieldsSeq(words) {
+		parts := strings.Split(word, ":")
+		status.Members = append(status.Members, api.MemberStatus{Node: parts[0], Status: parts[1], Role: parts[2]})
+	}
+	return status
+}
+
+func TestCostsMajority(t *testing.T) {
+	for members, want := range map[string]bool{
+		"a:alive:leader":                                                 false,
+		"a:alive:leader b:alive:voter":                                   false,
+		"a:alive:voter b:suspect:voter c:alive:leader":                   false,
+		"a:alive:voter b:failed:voter c:alive:leader":                    true,
+		"a:alive:leader b:failed:voter c:alive:voter d:alive:non-voter":  true,
+		"a:alive:non-voter b:failed:voter c:alive:leader":                false,
+		"a:alive:voter b:failed:voter c:alive:leader d:alive:voter e:x:": false,
+	} {
+		if got := costsMajority(membersOf(members), "a"); got != want {
+			t.Errorf("%s: got %t, want %t", members, got, want)
+		}
+	}
+}
+
+func TestLeaveWaitsForTheNamedServer(t *testing.T) {
+	before := membersOf("a:alive:leader b:alive:voter")
+	for members, want := range map[string]struct {
+		code int
+		says string
+	}{
+		"a:alive:leader":                            {exitDone, "b has left the cluster"},
+		"a:alive:leader b:left:":                    {exitDone, "b has left the cluster"},
+		"a:alive:leader b:left:non-voter":           {exitDone, "b has left the cluster"},
+		"a:alive:leader b:failed:":                  {exitFailed, "b is down, and has not said that it has left"},
+		"a:alive:voter b:left:voter c:failed:voter": {exitFailed, "there is no majority to take its vote"},
+	} {
+		term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before, before, membersOf(members)))
+		term.ends(t, "leave b -wait 30s", want.code, want.says)
+	}
+	term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before))
+	term.ends(t, "leave b -wait 20ms", exitFailed, "not waiting any longer for b to leave")
+	term.ends(t, "leave b -detach -json", exitDone, "\"left\": true,\n  \"stopped\": false")
+}
+
+func TestLossesNeedConsentOnATerminal(t *testing.T) {
+	asked := make(requests, 4)
+	term := answering(t, always(api.OpStatus, shopStatus()), noting(asked, api.OpDrain, api.Change{}),
+		noting(asked, api.OpLeaveMember, api.None{}), noting(asked, api.OpLeave, api.None{}), noting(asked, api.OpForceLeave, api.None{}),
+		always(api.OpWorkers, []api.WorkerStatus{{App: "db", Node: "a", Status: api.WorkerReady},
+			{App: "db", Node: "b", Status: api.WorkerStandby}}))
+	for _, verb := range []string{"drain a", "leave a", "leave", "force-leave a"} {
+		for _, c := range []struct {
+			typed         bool
+			flags, answer string
+			code, changes int
+		}{{true, "", "n\n", exitRefused, 0}, {true, "", "", exitRefused, 0}, {true, "", "Yes\n", exitDone, 1},
+			{true, " -yes", "", exitDone, 1}, {false, "", "", exitDone, 1}} {
+			term.typed, term.in = c.typed, strings.NewReader(c.answer)
+			term.ends(t, verb+" -detach"+c.flags, c.code, "warning: clients lose db, because only a serves it")
+			if got := len(asked.take()); got != c.changes {
+				t.Errorf("%s, %+v: got %d changes", verb, c, got)
+			}
+		}
+	}
+	term.typed = true
+	term.expect(t, "drain a -undo", exitDone, "a gets workers again\n", "")
+	term.expect(t, "drain b -detach", exitDone, "b is being drained\n", "")
+	term.ends(t, "drain a -undo -json", exitDone, `"drained": false`)
+}
+
+func TestWhatOnlyOneServerHas(t *testing.T) {
+	onA, single := spec.Placement{Nodes: []string{"a"}}, spec.Placement{Total: 1, Pinned: true}
+	for _, c := range []struct {
+		care   spec.Care
+		placed map[string]int
+		want   string
+	}{
+		{spec.Care{}, nil, ""},
+		{spec.Care{Placement: onA}, nil, "web stops, because no other server may run it"},
+		{spec.Care{Placement: spec.Placement{Nodes: []string{"c"}}}, nil, ""},
+		{spec.Care{Placement: single}, map[string]int{"b": 1}, ""},
+		{spec.Care{Placement: single}, map[string]int{"a": 1},
+			"web is pinned to a, where its data is, and does not move to another server"},
+		{spec.Care{Bundle: spec.Bundle{Project: "shop", SharedPaths: []string{"up", "db", "up"}}}, nil,
+			"only a has what shop has written there to db, up; meshnode snapshot save -shared keeps a copy"},
+	} {
+		app := spec.App{Care: c.care, Standing: spec.Standing{Placed: c.placed}}
+		if got := strings.Join(onlyOn("a", shopStatus(), api.Apps{"web": app}), "\n"); got != c.want {
+			t.Errorf("%+v: got %q, want %q", app.Placement, got, c.want)
+		}
+	}
+}
+
+func TestWhereAnAppWouldRun(t *testing.T) {
+	status := membersOf("a:alive: b:suspect: c:failed: d:alive:")
+	status.Members[3].NoWorkers = true
+	for want, p := range map[string]spec.Placement{
+		"":                             {},
+		"a, b":                         {Nodes: []string{"a", "b", "c", "d"}},
+		"a (2 workers), b (2 workers)": {Total: 4},
+		"no server that is up":         {Nodes: []string{"c"}},
+	} {
+		if got := runsOn(status, spec.App{}, spec.App{Care: spec.Care{Placement: p}}); got != want {
+			t.Errorf("%+v: got %q, want %q", p, got, want)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+func TestDeployFlagsArriveInTheRequest(t *testing.T) {
+	asked := make(requests, 4)
+	routes := []api.Route{noting(asked, api.OpDeploy, api.Deployment{State: string(spec.Done)}), always(api.OpStatus, api.Status{}),
+		always(api.OpMissingChunks, api.ChunkNames{}), always(api.OpProgress, allReady()), always(api.OpLook, nil),
+		api.OpDescribe.By(func(context.Context, api.Request, api.None) (api.Description, error) {
+			return api.Description{}, api.Errorf(api.CodeNotFound, "", "there is no such app")
+		})}
+	term := answering(t, routes...)
+	term.touch(t, "shop/server.js", "bin/node*")
+	if err := os.WriteFile(term.dir+"/shop/server.js", []byte("// a server\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	term.dir += "/shop"
+	for flags, want := range map[string]string{
+		"":                               "shop: canary 0, 0%, settle 4, shared [], pinned false",
+		"-canary 1 -settle 0":            "shop: canary 1, 0%, settle 0, shared [], pinned false",
+		"-canary 99% -settle 9s -detach": "shop: canary 0, 99%, settle 0, shared [], pinned false",
+		"-shared a/ -shared b -total 1":  "shop: canary 0, 0%, settle 4, shared [a b], pinned true",
+		"-shared a -shared= -shared b":   "shop: canary 0, 0%, settle 4, shared [b], pinned false",
+		"-stage test":                    "shop-test: canary 0, 0%, settle 4, shared [], pinned false",
+		"-dry-run":                       "",
+
+		"-shared a -total 1 -pinned=false": "shop: canary 0, 0%, settle 4, shared [a], pinned false",
+	} {
+		term.run(t, "deploy server.js -name shop "+flags)
+		got := ""
+		for _, one := range asked.take() {
+			r, _ := one.In.(api.DeployRequest)
+			got += fmt.Sprintf("%s: canary %d, %d%%, settle %v, shared %v, pinned %t",
+				r.Project, r.Canary, r.Share, r.Settle, r.Apps[0].Bundle.SharedPaths, r.Apps[0].Placement.Pinned)
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q\n%s", flags, got, want, term.errs)
+		}
+	}
+}
+
+func TestPortionsFitIntoOneCommand(t *testing.T) {
+	large := spec.App{Dir: strings.Repeat("x", 120<<10)}
+	for _, c := range []struct {
+		apps []spec.App
+		want []int
+	}{{make([]spec.App, spec.MaxItems+1), []int{spec.MaxItems, 1}}, {slices.Repeat([]spec.App{large}, 5), []int{2, 2, 1}}} {
+		var got []int
+		for _, part := range portions(c.apps) {
+			got = append(got, len(part))
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("got portions of %v apps, want %v", got, c.want)
+		}
+	}
+}
