@@ -30,22 +30,34 @@ type shop struct {
 	tls   *tls.Config
 }
 
-// Each step builds on the one before, so that one cluster serves them all.
-func TestFromThreeServersToASite(t *testing.T) {
+func newShop(t *testing.T) *shop {
 	lab.NeedNode(t)
-	s := &shop{lab: lab.New(t, 3), dir: t.TempDir()}
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
-		{"form a cluster", s.formCluster}, {"deploy", s.deploy}, {"serve TLS", s.serveTLS},
-		{"reload under load", s.reload}, {"refuse a broken release", s.refuseBrokenRelease},
-	} {
+	return &shop{lab: lab.New(t, 3), dir: t.TempDir()}
+}
+
+// step builds on the one before, so that one cluster serves them all.
+type step struct {
+	name string
+	run  func(*testing.T)
+}
+
+func runSteps(t *testing.T, steps []step) {
+	for _, step := range steps {
 		t.Log(step.name)
 		if step.run(t); t.Failed() {
 			return
 		}
 	}
+}
+
+func TestFromThreeServersToASite(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	runSteps(t, []step{
+		{"form a cluster", s.formCluster}, {"deploy", s.deploy}, {"serve TLS", s.serveTLS},
+		{"reload under load", s.reload}, {"refuse a broken release", s.refuseBrokenRelease},
+		{"deploy a project", s.deployProject}, {"show what has happened", s.showHistory}, {"roll back", s.rollBack},
+	})
 }
 
 func (s *shop) formCluster(*testing.T) {
@@ -81,25 +93,34 @@ func (s *shop) client(newConns bool) *http.Client {
 	return c
 }
 
+func (s *shop) hosts() []string {
+	hosts := []string{"shop.test"}
+	for _, n := range s.nodes {
+		hosts = append(hosts, n.IP)
+	}
+	return hosts
+}
+
 func (s *shop) deploy(t *testing.T) {
 	app, err := os.ReadFile(lab.App(t, "plain.js"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	hosts := []string{"shop.test"}
-	for _, n := range s.nodes {
-		hosts = append(hosts, n.IP)
-	}
 	s.write(t, "server.js", string(app))
-	s.write(t, "meshnode.yaml", "apps: [{ name: shop, script: server.js, instances: 1, tls: manual, hosts: ["+strings.Join(hosts, ", ")+"] }]")
+	s.write(t, "meshnode.yaml",
+		"apps: [{ name: shop, script: server.js, instances: 1, tls: manual, hosts: ["+strings.Join(s.hosts(), ", ")+"] }]")
 	s.nodes[2].Must("deploy", s.dir)
 	s.expect(t, "http", 8080)
 }
 
-func (s *shop) serveTLS(t *testing.T) {
+func (s *shop) importCertificate(t *testing.T) {
 	dir := t.TempDir()
 	s.tls = &tls.Config{RootCAs: lab.SelfSigned(t, dir, "shop.test"), ServerName: "shop.test"}
 	s.nodes[0].Must("cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+}
+
+func (s *shop) serveTLS(t *testing.T) {
+	s.importCertificate(t)
 	s.expect(t, "https", 8443)
 }
 
