@@ -1,0 +1,62 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"meshnode/store/raftlog"
+	"meshnode/store/spec"
+)
+
+func TestGoalFollowsTheLeader(t *testing.T) {
+	entries := func(previous, commit uint64) any {
+		return &raft.AppendEntriesRequest{PrevLogEntry: previous, LeaderCommitIndex: commit}
+	}
+	u := &catchUp{current: make(chan struct{})}
+	defer u.close()
+	for i, tt := range []struct {
+		message any // nil when the server has caught up
+		goal    uint64
+	}{
+		{entries(5, 5), 5}, {entries(0, 0), 5}, {entries(9, 7), 7}, {nil, 0}, {entries(9, 9), 0}, {entries(9, 10), 10},
+		{&raft.InstallSnapshotRequest{}, unknown}, {entries(20, 20), 20},
+	} {
+		u.heard(tt.message)
+		u.mu.Lock()
+		if tt.message == nil {
+			u.arrive()
+		}
+		if u.goal != tt.goal {
+			t.Errorf("message %d: got the goal %d, want %d", i, u.goal, tt.goal)
+		}
+		u.mu.Unlock()
+	}
+	c := &spec.Cluster{Index: 19}
+	if u.publish(c); u.held != c {
+		t.Error("a configuration before the goal was not held back")
+	}
+}
+
+func TestTicksAreAlignedWithTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(620 * time.Millisecond)
+		if got, want := untilTick(calmHeartbeat), 380*time.Millisecond; got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
+
+func TestErrorsOfOpenAreToldApart(t *testing.T) {
+	for cause, want := range map[error][2]bool{
+		raftlog.ErrNewer: {true, false}, raftlog.ErrDamaged: {false, true}, raftlog.ErrLogLost: {false, true},
+		ErrSnapshotLost: {false, true}, ErrClosed: {},
+	} {
+		if err := fmt.Errorf("open: %w", cause); [2]bool{Newer(err), Unusable(err)} != want {
+			t.Errorf("%v: got newer %v and unusable %v, want %v", err, Newer(err), Unusable(err), want)
+		}
+	}
+}
