@@ -1,0 +1,115 @@
+package api
+
+import (
+	"bytes"
+	"net"
+	"net/http"
+	"net/url"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestCapacityText(t *testing.T) {
+	for limit, want := range map[string]string{
+		LimitNone: "", LimitCPU: " (limit: cpu)", LimitWorkers: " (limit: the workers of x)", LimitEntry: " (limit: entry on x)",
+		LimitMemory: " (limit: memory on x)", LimitWaiting: " (limit: x is waiting for another service)",
+	} {
+		c := Capacity{Used: 0.99, Cores: 4, Wanted: 1, Limit: limit, LimitedBy: "x"}
+		if want = "0.99 of 4 cores in use; 1 server wanted" + want; c.String() != want {
+			t.Errorf("got %q, want %q", c, want)
+		}
+	}
+	c := Capacity{Used: 0.996, Cores: 2.5, Wanted: 2, Servers: 3, Limit: LimitNone, Largest: "h", LoadWithoutLargest: new(0.75)}
+	if want := "1 of 2.5 cores in use; without h that would be 75 %; 2 servers wanted"; c.String() != want {
+		t.Errorf("got %q, want %q", c, want)
+	}
+}
+
+func TestLatencyHasTwoDigits(t *testing.T) {
+	for micros, want := range map[time.Duration]string{
+		9940: "9.9 ms", 9960: "10 ms", 99000: "99 ms", 106000: "110 ms", 994000: "990 ms", 995001: "1.0 s", 12400000: "12 s",
+	} {
+		if got := FormatLatency(micros * time.Microsecond); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestUrgentFindingsComeFirst(t *testing.T) {
+	all := []Warning{{Code: "drained"}, {}, {Code: FindingFailing, Requests: 5}, {Code: FindingSlow}, {Code: "disk_full"},
+		{Code: "disk_low", Severity: SeverityCritical}, {Code: FindingServer}, {Code: FindingMajority}}
+	SortFindings(all)
+	var got []string
+	for _, w := range all {
+		got = append(got, w.Code+":"+w.Severity[:1])
+	}
+	if want := "no_majority:c server_failed:c disk_full:c disk_low:c slow:w failing:w other:w drained:n"; strings.Join(got, " ") != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if w := (Warning{Code: "c", App: "a", Subject: "s\tt"}); ParseKey(w.Key()) != w {
+		t.Errorf("got %+v, want %+v", ParseKey(w.Key()), w)
+	}
+}
+
+func TestEventAndHistoryQueries(t *testing.T) {
+	request := func(v url.Values) Request { return Request{http: &http.Request{URL: &url.URL{RawQuery: v.Encode()}}} }
+	for _, q := range []EventQuery{{App: "a", Since: time.Unix(5, 7).UTC(), Lines: 3, Overview: true}, {}, {Lines: -1}} {
+		if got, err := q.from(request(q.values())); (err != nil) != (q.Lines < 0) || err == nil && got != q {
+			t.Errorf("got %+v, %v, want %+v", got, err, q)
+		}
+	}
+	if got, err := (EventQuery{}).from(request(nil)); err != nil || got != (EventQuery{Lines: MaxEvents}) {
+		t.Errorf("got %+v, %v, want all events", got, err)
+	}
+	for seconds, ok := range map[time.Duration]bool{5: true, 60: true, 900: true, 0: false, 30: false} {
+		q := HistoryQuery{App: "a", Step: seconds * time.Second}
+		if got, err := q.from(request(q.values())); (err == nil) != ok || ok && got != q {
+			t.Errorf("%+v: got %+v, %v", q, got, err)
+		}
+	}
+}
+
+func TestLongOutputIsSplitIntoFrames(t *testing.T) {
+	var wire bytes.Buffer
+	stream := frameStream{&frameWriter{to: &wire}, frameErrors}
+	if n, err := stream.Write(make([]byte, maxFrameData+1)); n != maxFrameData+1 || err != nil {
+		t.Fatalf("wrote %d bytes: %v", n, err)
+	}
+	for _, want := range []int{maxFrameData, 1} {
+		if kind, data, err := readFrame(&wire); kind != frameErrors || len(data) != want || err != nil {
+			t.Errorf("got kind %c with %d bytes, %v, want %d bytes", kind, len(data), err, want)
+		}
+	}
+}
+
+type closeNoter struct {
+	net.Conn
+	closed bool
+}
+
+func (c *closeNoter) Write(b []byte) (int, error) { return len(b), nil }
+func (c *closeNoter) Close() error                { c.closed = true; return nil }
+
+func TestOldestSilentConnectionGivesWay(t *testing.T) {
+	refused := 0
+	l := &limit{most: 3, refused: func() { refused++ }}
+	var raw [6]closeNoter
+	a, b, c := l.enter(&raw[0]), l.enter(&raw[1]), l.enter(&raw[2])
+	_, _ = a.Write(nil)
+	d := l.enter(&raw[3])
+	if got := []any{raw[0].closed, raw[1].closed, raw[2].closed, refused}; !reflect.DeepEqual(got, []any{false, true, false, 1}) {
+		t.Errorf("closed and refused: got %v, want only the second", got)
+	}
+	_, _ = c.Write(nil)
+	_, _ = d.Write(nil)
+	_ = b.Close()
+	if l.enter(&raw[4]) != nil {
+		t.Error("a connection that had given way freed a second place")
+	}
+	_ = a.Close()
+	if l.enter(&raw[5]) == nil {
+		t.Error("a closed connection kept its place")
+	}
+}

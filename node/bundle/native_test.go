@@ -1,0 +1,67 @@
+package bundle
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+)
+
+func TestModulesOfOtherPlatforms(t *testing.T) {
+	dir, pad := t.TempDir(), strings.Repeat("\x00", 20)
+	for name, systems := range map[string]string{"@s/only": `"darwin"`, "both": `"darwin","linux"`, "not": `"!aix"`, "x-win32": `"win32"`} {
+		write(t, dir, "node_modules/"+name+"/package.json", `{"os":[`+systems+`]}`, 0o644)
+		write(t, dir, "node_modules/"+name+"/a.node", "MZ"+pad, 0o644)
+		write(t, dir, "node_modules/"+name+"/b.node", "MZ"+pad, 0o644)
+	}
+	write(t, dir, "node_modules/@esbuild/darwin-arm64/bin/esbuild", "\xca\xfe\xba\xbe"+pad, 0o755)
+	write(t, dir, "node_modules/data-darwin/blob", "\xca\xfe\xba\xbe"+pad, 0o644)
+	write(t, dir, "node_modules/tool/program", "MZ"+pad, 0o755)
+	got, err := FindNative(dir, "v20.0.0")
+	if want := "[{@esbuild [darwin] } {both [windows] } {not [windows] } {x [windows] }]"; err != nil || fmt.Sprint(got) != want {
+		t.Errorf("got %v, %v, want %s", got, err, want)
+	}
+	if got := (Root{Native: make([]Native, 6)}).Unfit("linux/amd64", ""); len(got) != 6 || got[5] != "and 1 more" {
+		t.Errorf("got %q, want five modules and the number of the others", got)
+	}
+}
+
+func TestListOfAFolder(t *testing.T) {
+	dir := t.TempDir()
+	for name := range strings.FieldsSeq(".env .envrc a/.env.local node_modules/m/.env data/identity.json data/raft/x b/identity.json " +
+		OwnNode + " a/" + OwnNode + " node_modules/m/" + OwnNode + " node_modules/.cache/x .next/cache/x") {
+		write(t, dir, name, "x", 0o644)
+	}
+	write(t, dir, "node_modules/m/"+IgnoreFile, "*", 0o644)
+	f, err := list(dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(f.bytes, f.envFiles(), f.findNodes()), "8 [.env a/.env.local] [a/"+OwnNode+" "+OwnNode+"]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	for range maxNotes {
+		f.note("x")
+	}
+	if n := f.all(); len(n) != maxNotes+1 || !strings.HasPrefix(n[0], "data stays behind") || n[maxNotes] != "and 1 more of the kind" {
+		t.Errorf("got the notes %q", n)
+	}
+}
+
+func TestRootAndIndexAtTheirLimits(t *testing.T) {
+	for c, want := range map[[3]int64]bool{
+		{1, MaxFiles, MaxBytes}: true, {1, 0, 0}: true, {2, 0, 0}: false, {1, MaxFiles + 1, 0}: false, {1, 0, MaxBytes + 1}: false,
+		{1, -1, 0}: false, {1, 0, -1}: false,
+	} {
+		text := fmt.Appendf(nil, `{"version":%d,"files":%d,"bytes":%d,"index":[null]}`, c[0], c[1], c[2])
+		if _, err := parseRoot(text); (err == nil) != want {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+	for size, want := range map[int]bool{0: false, MaxChunk: true, MaxChunk + 1: false} {
+		x := Index{Files: []File{{Path: "d", Mode: fs.ModeDir}, {Path: "d/f", Size: int64(size)}}, Data: []Piece{{Size: size}}}
+		if err := x.check(Root{Files: 1, Bytes: int64(size)}); (err == nil) != want {
+			t.Errorf("a chunk of %d bytes: got %v", size, err)
+		}
+	}
+}
