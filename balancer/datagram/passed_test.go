@@ -122,3 +122,24 @@ func TestWhatWasReadIsServedBeforeSessionsArePassed(t *testing.T) {
 		t.Errorf("%q %v", buf[:max(k, 0)], err)
 	}
 }
+
+func TestPassedSessionsRespectTheLimit(t *testing.T) {
+	b := newBench(t)
+	n := b.node("a", false)
+	n.start("w")
+	for range 3 {
+		b.ask(n.client(), "hi")
+	}
+	passed, _, err := n.pass()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.srv.Close()
+	n.srv = New(Options{Picker: n.bal.Picker, Logger: hclog.NewNullLogger(), Worker: n.worker, Passed: passed, Sessions: 2})
+	if err := n.srv.Serve(app, key, n.file, false); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.srv.Stats(); got.Open != 2 || got.NoSession == 0 || n.bal.Picker(app).Open("w") != 2 {
+		t.Errorf("got %+v, want two sessions claimed on the worker and one dropped", got)
+	}
+}

@@ -1,0 +1,118 @@
+package balancer
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestHeldListsWorkersUntilTheirClaimsAreBack(t *testing.T) {
+	r := newRig(t, Worker{ID: "w"})
+	held := func(want ...string) {
+		t.Helper()
+		if got := r.b.Held(); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	held()
+	c := r.must(PickInfo{}, "w")
+	c.Taken()
+	r.p.SetWorkers(nil)
+	held("w")
+	c.Ended(r.n)
+	held("w")
+	c.Done(DoneInfo{Now: r.n})
+	held()
+	r.settled()
+}
+
+func TestSilentPeerIsBelievedToComeForAWhile(t *testing.T) {
+	r := newRig(t)
+	r.b.SetLink("b", true)
+	r.p.SetReport("b", Report{Coming: true}, start)
+	r.b.SetLink("b", false)
+	if !r.b.Coming("app", start.Add(silence-1)) || r.b.Coming("app", start.Add(silence)) || r.b.Coming("other", start) {
+		t.Errorf("want the worker of this app expected for exactly %v", silence)
+	}
+}
+
+func TestAppIdleFollowsItsOwnConnections(t *testing.T) {
+	r, calls := newRig(t, Worker{ID: "w"}), 0
+	r.b.Picker("other")
+	idle := func(app string, after time.Duration) bool {
+		return r.b.AppIdle(app, r.n.Add(after), time.Minute, func() { calls++ })
+	}
+	for i, use := range []func(){
+		func() { r.must(PickInfo{}, "w") },
+		func() { r.must(PickInfo{LocalOnly: true}, "w") },
+		func() { r.p.SetDirect("w", Direct{Taken: 1}, r.n) },
+	} {
+		r.n = r.n.Add(time.Hour)
+		if use(); calls != i || idle("app", time.Minute-1) || !idle("app", time.Minute) || !idle("other", 0) || idle("unknown", 0) {
+			t.Errorf("use %d: got %d calls, want %d, and the app busy for exactly a minute", i, calls, i)
+		}
+	}
+}
+
+func TestLostWaitersAreCounted(t *testing.T) {
+	r, set := newRig(t), DefaultSettings()
+	set.Queue = 1
+	r.p.Configure(set)
+	w, err := r.p.Wait(start, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = r.p.Wait(start, false, nil)
+	if r.b.Heard("b", start) {
+		t.Error("reports may be left out although a connection waits")
+	}
+	r.p.Leave(w, true)
+	r.p.Leave(w, true)
+	last := start.Add(set.QueueTimeout)
+	if got, want := r.p.Waits(), (Waits{Refused: 1, TimedOut: 1, Lately: 2, Last: last}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	set.Queue = 0
+	r.p.Configure(set)
+	for _, c := range []struct {
+		after  time.Duration
+		lately uint64
+	}{{time.Minute, 3}, {time.Minute, 4}, {time.Minute + 1, 1}} {
+		last = last.Add(c.after)
+		if _, _ = r.p.Wait(last, false, nil); r.p.Waits().Lately != c.lately {
+			t.Errorf("got %+v, want %d lately", r.p.Waits(), c.lately)
+		}
+	}
+	if got, want := r.b.Waits(), (Waits{Refused: 4, TimedOut: 1}); got != want {
+		t.Errorf("got the totals %+v, want %+v", got, want)
+	}
+}
+
+func TestPeerThatRefusesIsLeftAloneLongerEachTime(t *testing.T) {
+	const median = 10 * time.Millisecond
+	var p peerApp
+	p.update(Report{Ready: 2, Long: 1}, start, 0)
+	for i := range 10 {
+		p.refused(start, median)
+		back := start.Add(time.Duration(min(i+1, 8)) * median / 2)
+		if before, after := p.free(3, back.Add(-1), median), p.free(3, back, median); before != 0 || after != 5 {
+			t.Errorf("refusal %d: got %d and then %d free places, want 0 and 5", i, before, after)
+		}
+	}
+	if p.update(Report{Ready: 2}, start, 0); p.free(3, start, median) != 6 {
+		t.Error("a new report does not end the pause")
+	}
+}
+
+func TestMedianFollowsReportsOfPeers(t *testing.T) {
+	r := newRig(t)
+	for _, c := range []struct {
+		peer          string
+		service, want time.Duration
+	}{{"a", 10, 10}, {"b", 30, 10}, {"c", 20, 20}, {"a", 40, 30}, {"b", 0, 20}, {"c", 0, 40}, {"a", 0, 0}} {
+		r.b.SetLink(c.peer, true)
+		if r.p.SetReport(c.peer, Report{Ready: 1, Service: c.service}, start); r.p.peers.usual() != c.want {
+			t.Errorf("%+v: got %v", c, r.p.peers.usual())
+		}
+	}
+}

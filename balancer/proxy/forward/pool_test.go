@@ -1,0 +1,118 @@
+package forward
+
+import (
+	"context"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"meshnode/balancer/proxy/relay"
+)
+
+// loopbackPool returns a pool, and a function that opens a stream and returns both of its ends.
+func loopbackPool(t *testing.T) (*Pool, func(node string) (*stream, net.Conn)) {
+	t.Helper()
+	engine, err := relay.Open(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = engine.Close() })
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	always := func(string) bool { return true }
+	p := New(Options{Relay: engine, Reuses: always, Eager: always, PeerOf: func(net.Conn) string { return "" },
+		Logger: hclog.NewNullLogger(),
+		Dial:   func(context.Context, string) (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }})
+	t.Cleanup(p.Close)
+	return p, func(node string) (*stream, net.Conn) {
+		t.Helper()
+		p.mu.Lock()
+		p.peer(node).dialing++
+		p.mu.Unlock()
+		s, err := p.open(node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		far, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { far.Close() })
+		return s.(*stream), far
+	}
+}
+
+func expectClosed(t *testing.T, far net.Conn) {
+	t.Helper()
+	timeout := time.AfterFunc(20*time.Second, func() { far.Close() })
+	if _, _ = io.Copy(io.Discard, far); !timeout.Stop() {
+		t.Fatal("the stream is still open")
+	}
+}
+
+func TestOldestIdleStreamsExpire(t *testing.T) {
+	p, open := loopbackPool(t)
+	old, far := open("b")
+	second, _ := open("b")
+	third, _ := open("b")
+	for _, s := range []*stream{old, second, third} {
+		p.put(s)
+	}
+	p.mu.Lock()
+	to := p.peers["b"]
+	old.idleSince = old.idleSince.Add(-idleTimeout)
+	to.expiry.Stop()
+	p.mu.Unlock()
+	if p.expire(to); !to.expiry.Stop() {
+		t.Error("the other streams would never expire")
+	}
+	expectClosed(t, far)
+	if p.take("b") != third || p.take("b") != second || p.take("b") != nil {
+		t.Error("want the other streams, the newest first")
+	}
+	if p.expire(to); len(p.peers) != 0 {
+		t.Error("a peer without streams is remembered")
+	}
+}
+
+func TestDropClosesStreams(t *testing.T) {
+	p, open := loopbackPool(t)
+	b, farB := open("b")
+	c, farC := open("c")
+	p.put(b)
+	p.put(c)
+	p.Drop("b")
+	expectClosed(t, farB)
+	if p.take("b") != nil || p.take("c") != c {
+		t.Fatal("want only the streams of one peer dropped")
+	}
+	p.Drop("")
+	p.put(c) // it was busy meanwhile
+	expectClosed(t, farC)
+	fresh, _ := open("c")
+	if p.put(fresh); p.take("c") != fresh {
+		t.Error("a stream that was opened after the drop is not reused")
+	}
+	p.LetGo()
+	late, farLate := open("c")
+	p.put(late)
+	expectClosed(t, farLate)
+}
+
+func TestFailedGreetingGivesItsTokenBack(t *testing.T) {
+	p, _ := loopbackPool(t)
+	near, far := net.Pipe()
+	far.Close()
+	p.greetings <- struct{}{}
+	p.greet(near, 0)
+	old := &oldStream{Conn: near, pool: p}
+	if old.refuse(0); len(p.greetings) != 0 || len(p.inbound) != 0 {
+		t.Errorf("%d tokens and %d streams are left", len(p.greetings), len(p.inbound))
+	}
+}

@@ -1,0 +1,96 @@
+package forward
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestDialLimitAdapts(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		limit         int
+		fastest, took time.Duration
+		ok            bool
+		want          int
+	}{
+		{8, 0, 200 * ms, true, 9}, {32, ms, ms, true, 32}, {8, ms, 10 * ms, true, 9}, {8, ms, 11 * ms, true, 4},
+		{8, 20 * ms, 80 * ms, true, 9}, {8, 20 * ms, 82 * ms, true, 4}, {8, ms, ms, false, 4}, {1, ms, ms, false, 1},
+	} {
+		d := dialLimit{dialing: 3, limit: c.limit, fastest: c.fastest}
+		d.dialEnded(c.took, fastDial, c.ok)
+		if d.limit != c.want || d.dialing != 2 || d.unreachable == c.ok || d.last != c.took || d.lastOpened.IsZero() == c.ok {
+			t.Errorf("%+v: got %+v", c, d)
+		}
+		if d.streamFreed(); d.unreachable || d.credit != 1 {
+			t.Errorf("after a stream became free: got %+v, want a reachable peer and one credit", d)
+		}
+	}
+}
+
+func TestWaitersTakeTurns(t *testing.T) {
+	var w waiters
+	names := make(map[chan *stream]rune)
+	for _, name := range "abcdABC" { // capitals have sent a request
+		turn := make(chan *stream)
+		names[turn] = name
+		w.add(turn, name < 'a')
+		if name == 'b' && (!w.remove(turn) || w.remove(turn)) {
+			t.Error("want a waiter removed once")
+		}
+	}
+	got := ""
+	for !w.isEmpty() {
+		got += string(names[w.next()])
+	}
+	if want := "AaBcCd"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestReserveOfStreamsExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := waiters{othersNext: true}
+		request := make(chan *stream)
+		w.add(make(chan *stream), false)
+		w.add(request, true)
+		if w.takesOneOf(0) || !w.takesOneOf(1) || w.areInTheWay() || w.nextForStream(reservedStreams) != request {
+			t.Error("the reserve does not go to the client with a request")
+		}
+		time.Sleep(reserveTime - 1)
+		if w.takesOneOf(reservedStreams) || !w.takesOneOf(reservedStreams+1) || !w.areInTheWay() {
+			t.Error("a silent client must get only streams beyond the reserve")
+		}
+		time.Sleep(1)
+		if !w.takesOneOf(1) || w.areInTheWay() {
+			t.Error("the reserve has not expired")
+		}
+	})
+}
+
+func TestWaitEndsWhenTheQueueStalls(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct{ moves, limit, wantWait, wantUntil time.Duration }{
+		{0, 60 * s, 2 * s, 2 * s}, {5 * s, 60 * s, 6 * s, 7 * s}, {20 * s, 4 * s, 4 * s, 4 * s}, {20 * s, 60 * s, BurstLimit, BurstLimit},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, begun := New(Options{}), time.Now()
+			to := p.peer("b")
+			to.dialing = to.limit
+			go func() {
+				for time.Since(begun) < c.moves {
+					time.Sleep(s / 4)
+					p.mu.Lock()
+					to.lastOpened = time.Now()
+					p.mu.Unlock()
+				}
+			}()
+			_, until, err := p.wait("b", Deadline{begun.Add(2 * s), begun.Add(c.limit)}, speaksAt(begun))
+			if !errors.Is(err, ErrCrowd) || time.Since(begun) != c.wantWait || until.Sub(begun) != c.wantUntil || !to.waiters.isEmpty() {
+				t.Errorf("%+v: got %v after %v, and the deadline %v", c, err, time.Since(begun), until.Sub(begun))
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}

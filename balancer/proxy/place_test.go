@@ -1,0 +1,125 @@
+package proxy
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"meshnode/balancer"
+	"meshnode/balancer/proxy/forward"
+	"meshnode/balancer/proxy/handshake"
+)
+
+func TestClientWaitsLongerOnlyForAComingWorker(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(c *conn)
+		why    error
+		want   bool
+	}{
+		"nobody comes": {func(c *conn) { c.s.o.Coming = nil }, balancer.ErrNoTarget, false},
+		"comes here":   {func(*conn) {}, balancer.ErrNoTarget, true},
+		"comes on a peer": {func(c *conn) {
+			c.s.o.Coming = nil
+			c.s.o.Balancer.SetLink("b", true)
+			c.s.o.Balancer.Picker(app).SetReport("b", balancer.Report{Coming: true}, time.Now())
+		}, balancer.ErrNoTarget, true},
+		"workers are busy": {func(*conn) {}, balancer.ErrBusy, false},
+		"from a peer":      {func(c *conn) { c.in = new(forward.Incoming) }, balancer.ErrNoTarget, false},
+		"after a minute":   {func(c *conn) { c.came = c.came.Add(-time.Minute) }, balancer.ErrNoTarget, false},
+		"server closes":    {func(c *conn) { close(c.s.closing) }, balancer.ErrNoTarget, false},
+	} {
+		s := &Server{closing: make(chan struct{}), o: Options{Balancer: balancer.New("a"), Coming: func(a string) bool { return a == app }}}
+		client := &conn{s: s, app: app, came: time.Now()}
+		c.change(client)
+		if got := client.prolong(c.why); got != c.want || client.until.After(client.came) != c.want {
+			t.Errorf("%s: got %v with the deadline %v, want %v", name, got, client.until, c.want)
+		}
+	}
+}
+
+func TestWhoMayGoToAPeer(t *testing.T) {
+	yes := func(string) bool { return true }
+	for name, c := range map[string]struct {
+		change func(c *conn)
+		want   bool
+	}{
+		"any client":             {func(c *conn) { c.s.o.Runs = yes }, true},
+		"forwarded":              {func(c *conn) { c.scope = localOnly }, false},
+		"home without a worker":  {func(c *conn) { c.scope = preferLocal }, true},
+		"home, worker runs":      {func(c *conn) { c.scope, c.s.o.Runs = preferLocal, yes }, false},
+		"home, worker comes":     {func(c *conn) { c.scope, c.s.o.Coming = preferLocal, yes }, false},
+		"others have all relays": {func(c *conn) { c.s.relays <- struct{}{} }, false},
+		"has the last relay":     {func(c *conn) { c.takeRoom() }, true},
+	} {
+		b := balancer.New("a")
+		b.SetLink("b", true)
+		b.Picker(app).SetReport("b", balancer.Report{Ready: 1}, time.Now())
+		client := &conn{s: &Server{limits: limits{relays: make(chan struct{}, 1)}}, app: app, picker: b.Picker(app)}
+		c.change(client)
+		r, err := client.pick(nil)
+		if (err == nil) != c.want {
+			t.Errorf("%s: got %v, want a peer = %v", name, err, c.want)
+		}
+		if err == nil && !client.relay { // the last relay is taken between the pick and its use
+			client.s.relays <- struct{}{}
+			if client.giveNow(r) || b.Counts().Returned != 1 {
+				t.Errorf("%s: the claim is not given back", name)
+			}
+		}
+	}
+}
+
+func TestPeerIsNotBlamedForOurShortages(t *testing.T) {
+	for _, err := range []error{forward.ErrRefused, forward.ErrCrowd, unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM,
+		unix.EADDRNOTAVAIL, unix.ECONNREFUSED, io.EOF} {
+		want := errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, io.EOF)
+		if got := isFault(fmt.Errorf("dial: %w", err)); got != want {
+			t.Errorf("%v: got %v, want %v", err, got, want)
+		}
+	}
+}
+
+func TestAttemptTellsOfItsClientAndMeasuresTheHop(t *testing.T) {
+	s := &Server{o: Options{Balancer: balancer.New("a")}}
+	want := handshake.Preamble{App: app, Key: key, Client: addrOf("127.0.0.8:1"), Local: addrOf("127.0.0.9:2")}
+	a := &attempt{c: &conn{s: s, app: app, key: key, origin: origin{client: want.Client, local: want.Local}}}
+	if got := a.Preamble(); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	before := s.o.Balancer.Hop()
+	for range hedgeShare - 1 {
+		a.Heard(false, time.Second)
+	}
+	if s.o.Balancer.Hop() != before || s.stats.mayHedge() {
+		t.Error("answers of workers count as hops, or earn a hedge too soon")
+	}
+	if a.Heard(true, time.Second); s.o.Balancer.Hop() <= before || !s.stats.mayHedge() || s.stats.mayHedge() {
+		t.Error("want a longer hop and exactly one hedge")
+	}
+}
+
+func TestForwardWithoutARelayIsRefused(t *testing.T) {
+	b := newBench(t)
+	n := b.node("a", Options{Relays: 1})
+	n.workers(b.listening("w", echo))
+	n.srv.relays <- struct{}{}
+	for _, name := range []string{app, "unknown"} {
+		peer, err := b.dial(t.Context(), "a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.ends = append(b.ends, func() { peer.Close() })
+		_ = peer.SetDeadline(time.Now().Add(time.Minute))
+		got, err := exchange(peer, handshake.Preamble{App: name, Key: key, Client: addrOf("127.0.0.8:1")}, 0)
+		if got != handshake.Refused || err != nil {
+			t.Errorf("%s: got %v, %v, want a refusal", name, got, err)
+		}
+	}
+	if got, want := n.srv.Stats(), (Stats{Accepted: 2, Closed: 2, Refused: 2, Stopped: 1}); got != want || n.srv.Crossing() != 1 {
+		t.Errorf("got %+v and %d relays, want %+v and 1", got, n.srv.Crossing(), want)
+	}
+}

@@ -1,0 +1,45 @@
+package http2
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWindowGrowsWithinItsBudgets(t *testing.T) {
+	for name, c := range map[string]struct{ size, conn, loop, want int }{
+		"first step":          {defaultWindow, 0, maxLoopGrowth - firstGrowth + defaultWindow, firstGrowth},
+		"loop is full":        {defaultWindow, 0, maxLoopGrowth - firstGrowth + defaultWindow + 1, defaultWindow},
+		"second step":         {firstGrowth, maxConnGrowth - maxWindow + firstGrowth, 0, maxWindow},
+		"connection is full":  {firstGrowth, maxConnGrowth - maxWindow + firstGrowth + 1, 0, firstGrowth},
+		"half the loop taken": {firstGrowth, 0, maxLoopGrowth / 2, firstGrowth},
+	} {
+		p := newClient(t)
+		p.conn.budget.grown, p.loop.grown = c.conn, c.loop
+		in := inbound{size: c.size, left: -1}
+		in.grow(p.conn)
+		if throttled := p.loop.Stats.Throttled.Load(); in.size != c.want || (throttled == 1) != (c.want == c.size) {
+			t.Errorf("%s: got the size %d and %d throttled, want %d", name, in.size, throttled, c.want)
+		}
+		if in.resize(p.conn, c.size); p.conn.budget.grown != c.conn || p.loop.grown != c.loop {
+			t.Errorf("%s: the growth is not given back", name)
+		}
+		p.loop.grown = 0
+	}
+}
+
+func TestIdleTimeBeginsWithTheLastAnswer(t *testing.T) {
+	p := newClient(t).whole(1, get).wait(100 * time.Second).write("HTTP/1.1 204 No Content\r\n\r\n").expect(":status=204 END")
+	p.wait(74500 * time.Millisecond).expect("")
+	if got := p.wait(500 * time.Millisecond).frames(); !strings.HasPrefix(got, "GOAWAY") {
+		t.Errorf("got %q, want GOAWAY", got)
+	}
+}
+
+func TestClientThatTakesALittleIsNotStalled(t *testing.T) {
+	p := newClient(t).set(4, 0).whole(1, get).write("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabcd")
+	p.frames()
+	for _, want := range []string{"DATA a", "DATA b", "DATA c", "DATA d END"} {
+		p.wait(55*time.Second).raw(frameWindowUpdate, 0, 1, number(1)).expect(want)
+	}
+}

@@ -1,0 +1,215 @@
+package web
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/balancer"
+)
+
+// onLoop calls f on the engine's loop with its only client, until f reports true.
+func (s *site) onLoop(f func(c *client) bool) {
+	s.t.Helper()
+	sh, done := s.e.shards[0], make(chan bool)
+	for over := time.Now().Add(time.Minute); time.Now().Before(over); time.Sleep(time.Millisecond) {
+		if sh.loop.Run(func() { done <- len(sh.clients) == 1 && f(sh.clients[0]) }) && <-done {
+			return
+		}
+	}
+	s.t.Fatal("the client did not reach the awaited state")
+}
+
+func (s *site) send(text string) net.Conn {
+	s.t.Helper()
+	c, err := net.Dial("tcp", s.addr)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { c.Close() })
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := io.WriteString(c, text); err != nil {
+		s.t.Fatal(err)
+	}
+	return c
+}
+
+func TestClientTimeLimits(t *testing.T) {
+	const host = " HTTP/1.1\r\nHost: shop.test\r\n"
+	for name, c := range map[string]struct {
+		ask   string
+		since func(c *client) (time.Duration, bool)
+		limit time.Duration
+		want  string
+	}{
+		"idle": {"GET /" + host + "\r\n", func(c *client) (time.Duration, bool) { return c.since, c.served == 1 }, 75 * time.Second, "200"},
+		"head": {"GET /" + host, func(c *client) (time.Duration, bool) { return c.since, len(c.held) > 0 }, 10 * time.Second, "408"},
+		"body": {"PUT /hang" + host + "Content-Length: 2\r\n\r\nx", sentSince, time.Minute, "408"},
+		"hang": {"GET /hang" + host + "\r\n", sentSince, time.Hour, "504"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Patience: time.Hour}}})
+			s.worker("w", func(_ http.ResponseWriter, r *http.Request) {
+				if _, _ = io.Copy(io.Discard, r.Body); r.URL.Path == "/hang" {
+					<-r.Context().Done()
+				}
+			})
+			conn := s.send(c.ask)
+			s.onLoop(func(cl *client) bool {
+				since, ok := c.since(cl)
+				if !ok {
+					return false
+				}
+				if cl.tick(since + c.limit - 1); cl.state != clientOpen {
+					t.Errorf("the connection ended before %v", c.limit)
+					return true
+				}
+				cl.tick(since + c.limit)
+				return true
+			})
+			if got, _ := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.1 "+c.want) {
+				t.Errorf("got %q, want the status %s", got, c.want)
+			}
+			if got := s.bal.Counts(); got.Taken != got.Returned {
+				t.Errorf("got %+v, want all claims returned", got)
+			}
+		})
+	}
+}
+
+func sentSince(c *client) (time.Duration, bool) {
+	if c.x == nil || c.x.state != stateSent || c.x.request.flow != flowing {
+		return 0, false
+	}
+	if !c.x.request.over {
+		return c.x.request.moved, true
+	}
+	return max(c.x.request.moved, c.x.answer.moved), true
+}
+
+func TestEachDirectionRestartsItsTimer(t *testing.T) {
+	s := newSite(t, "a")
+	next := make(chan string, 2)
+	defer close(next)
+	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		for text := range next {
+			if text == "" {
+				return
+			}
+			_, _ = io.WriteString(w, text)
+			_ = http.NewResponseController(w).Flush()
+		}
+	})
+	conn := s.send("PUT / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 1\r\n\r\n")
+	old := time.Duration(0)
+	age := func(c *client, timer *time.Duration) { old = c.s.now() - time.Second; *timer = old }
+	step := func(ready func(c *client) bool, aged, toAge func(c *client) *time.Duration) {
+		t.Helper()
+		s.onLoop(func(c *client) bool {
+			if !ready(c) {
+				return false
+			}
+			if aged != nil && *aged(c) == old {
+				t.Error("the timer was not restarted")
+			}
+			age(c, toAge(c))
+			return true
+		})
+	}
+	upload := func(c *client) *time.Duration { return &c.x.request.moved }
+	download := func(c *client) *time.Duration { return &c.x.answer.moved }
+	idle := func(c *client) *time.Duration { return &c.since }
+	step(func(c *client) bool { return c.x != nil && c.x.state == stateSent }, nil, upload)
+	_, _ = io.WriteString(conn, "x")
+	next <- "a"
+	step(func(c *client) bool { return c.x.answer.sent == 1 }, upload, download)
+	next <- "b"
+	step(func(c *client) bool { return c.x.answer.sent == 2 }, download, idle)
+	next <- ""
+	step(func(c *client) bool { return c.served == 1 }, idle, idle)
+	_, _ = io.WriteString(conn, "GET")
+	step(func(c *client) bool { return len(c.held) > 0 }, idle, idle)
+}
+
+func TestAbandonedRequestGivesEverythingBack(t *testing.T) {
+	var entered, left int
+	var judged []int
+	site := &Site{App: "shop", Edge: Edge{Compress: true, Judge: func(_ string, status int) { judged = append(judged, status) }}}
+	site.Enter = countingGate(&entered, &left)
+	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: site})
+	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/first" {
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		w.Header().Set("Content-Type", "text/html")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	const rest = " HTTP/1.1\r\nHost: shop.test\r\nAccept-Encoding: gzip\r\n\r\n"
+	s.send("GET /first" + rest + "GET /" + rest)
+	s.onLoop(func(c *client) bool { return s.e.compressors.open.Load() == 1 && c.served == 1 })
+	s.onLoop(func(c *client) bool { c.sock.Close(true); return true })
+	if got, want := s.e.Stats(), (Stats{Requests: 2, HTTP2: &s.e.stats.http2}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if n, claims := s.e.compressors.open.Load(), s.bal.Counts(); n != 0 || claims.Returned != 2 || entered != 1 || left != 1 {
+		t.Errorf("got %d busy compressors, the claims %+v, and %d entries at the gate of which %d left", n, claims, entered, left)
+	}
+	if want := []int{500, 200}; !slices.Equal(judged, want) {
+		t.Errorf("the worker was judged by %v, want %v", judged, want)
+	}
+}
+
+func countingGate(entered, left *int) func(netip.Addr) func() {
+	return func(netip.Addr) func() {
+		*entered++
+		return func() { *left++ }
+	}
+}
+
+func TestQueueOfRequests(t *testing.T) {
+	const request = "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n"
+	for _, end := range []string{"room", "timeout", "client leaves"} {
+		t.Run(end, func(t *testing.T) {
+			s := newSite(t, "a")
+			p, set := s.bal.Picker("shop"), balancer.DefaultSettings()
+			set.MaxConnections, set.Queue, set.QueueTimeout = 1, 1, time.Hour
+			p.Configure(set)
+			s.worker("w", hello)
+			claim, err := p.Pick(balancer.PickInfo{Now: time.Now()})
+			if err != nil {
+				t.Fatal(err)
+			}
+			claim.Taken()
+			conn := s.send(request)
+			s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiter != nil })
+			if got := s.ask(request); !strings.Contains(got, textBusy) {
+				t.Errorf("beyond the queue: got %q, want %q", got, textBusy)
+			}
+			want, status := balancer.Waits{Refused: 1}, ""
+			switch end {
+			case "room":
+				status = "HTTP/1.1 200"
+				claim.Done(balancer.DoneInfo{Now: time.Now()})
+			case "timeout":
+				status, want.TimedOut, set.QueueTimeout = "HTTP/1.1 503", 1, time.Nanosecond
+				s.onLoop(func(c *client) bool { p.Configure(set); c.x.place(); return true })
+			default:
+				s.onLoop(func(c *client) bool { c.sock.Close(true); return true })
+			}
+			if got, _ := io.ReadAll(conn); !strings.HasPrefix(string(got), status) {
+				t.Errorf("got %q, want %q", got, status)
+			}
+			if got := s.bal.Waits(); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
+	}
+}
