@@ -113,3 +113,37 @@ func TestOldestSilentConnectionGivesWay(t *testing.T) {
 		t.Error("a closed connection kept its place")
 	}
 }
+
+func TestLogAndExplainQueriesAtTheirLimits(t *testing.T) {
+	full := LogQuery{Apps: []string{"a", "b"}, Node: "n", Worker: "w", Stream: StreamAccess, Grep: strings.Repeat("x", 1024),
+		Lines: 100_000, Follow: true, Progress: true, Since: time.Unix(5, 7).UTC()}
+	if got, err := parseLogQuery(full.values()); err != nil || !reflect.DeepEqual(got, full) {
+		t.Errorf("got %+v, %v, want %+v", got, err, full)
+	}
+	for _, q := range []LogQuery{{Lines: 100_001}, {Grep: full.Grep + "x"}} {
+		if CodeOf(q.validate()) != CodeInvalid {
+			t.Errorf("%d lines and a pattern of %d bytes are accepted", q.Lines, len(q.Grep))
+		}
+	}
+	for q, ok := range map[ExplainQuery]bool{
+		{App: "a", Node: "n", Client: "::1", Count: 64}: true, {}: true, {Count: 65}: false, {Count: -1}: false, {Client: "x"}: false,
+	} {
+		got, err := q.from(Request{App: q.App, http: &http.Request{URL: &url.URL{RawQuery: q.values().Encode()}}})
+		if (err == nil) != ok || ok && got != q {
+			t.Errorf("%+v: got %+v, %v", q, got, err)
+		}
+	}
+}
+
+func TestWhereAnAppMayBeFrom(t *testing.T) {
+	var d Description
+	if d.IsFrom("repo") {
+		t.Error("an app that runs in place counts as deployed")
+	}
+	d.App.Bundle.Name = "n"
+	for from, want := range map[string]bool{"": true, "repo": true, "other": false} {
+		if d.From = from; d.IsFrom("repo") != want {
+			t.Errorf("deployed from %q: got %v, want %v", from, !want, want)
+		}
+	}
+}
