@@ -58,3 +58,29 @@ func TestPrepareAtTheLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestVersionThatAFrameNeeds(t *testing.T) {
+	newest := &spec.App{Name: "a", Care: spec.Care{Web: spec.Web{Assets: spec.Assets{Keep: 1}}}}
+	plain := spec.NewApps(map[string]spec.App{"a": app("a")})
+	for want, contents := range map[byte][]any{
+		2: {&Advance{Done: true}, &Refuse{}, &spec.Cluster{Apps: plain}},
+		4: {&Reseal{}, &spec.Cluster{Lost: []string{"h"}}, &spec.Cluster{Operators: map[string]spec.Operator{"o": {}}},
+			&spec.Cluster{Tokens: map[string]spec.Token{"t": {}}}, &spec.Cluster{Trusted: map[string]spec.Trusted{"h": {}}}},
+		5: {&Place{}, &Ran{}, &Reseal{Secrets: true}},
+		6: {&Put{Hold: 1}, &Advance{Promote: true}},
+		9: {&Put{Restored: &spec.Restored{}}, &Deploy{}, &Proceed{}, &Claim{}, &spec.Cluster{Projects: map[string]spec.Project{"p": {}}}},
+		11: {&Put{App: *newest, Hold: 1}, &Put{App: *newest, Restored: &spec.Restored{}},
+			&Deploy{spec.Deployment{Items: []spec.Item{{Want: newest}}}},
+			&spec.Cluster{Deployments: []spec.Deployment{{Items: []spec.Item{{Before: newest}}}}},
+			&spec.Cluster{Apps: plain, History: map[string][]spec.Past{"a": {{App: *newest}}}}},
+	} {
+		for i, content := range contents {
+			equal(t, fmt.Sprintf("%T, case %d", content, i), versionOf(content), want)
+			if c, ok := content.(*spec.Cluster); ok {
+				if b, err := new(StateEncoder).Encode(c); err != nil || b[1] != want {
+					t.Errorf("case %d: the encoder gives %q, %v, want version %d", i, b, err, want)
+				}
+			}
+		}
+	}
+}
