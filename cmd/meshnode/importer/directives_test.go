@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -52,5 +53,46 @@ func TestNginxConditionsAndRewrites(t *testing.T) {
 		{"error_page 497 502 /e.html; location = /e.html { alias /srv/down.html; }", "502|/srv/down.html|!497:", ""},
 	} {
 		o.check(t, "nginx.conf", strings.Replace(tlsServer(o.text+"\n"+rootToApp), "a.test", "a.test www.a.test", 1))
+	}
+}
+
+func TestNginxNamesHeadersAndLimits(t *testing.T) {
+	for _, o := range []outcome{
+		{"server_name .b.test;", "a.test, b.test,|*.b.test", ""},
+		{`server_name ~^(?<n>.+)\.b\.test$;`, "*.b.test", ""},
+		{"ssl_certificate /c.pem; ssl_certificate_key /k.pem;", "tls: manual", "/c.pem /k.pem"},
+		{"listen 8443 ssl;", "", whyPort},
+		{"listen 80 proxy_protocol;", "", "who may say so"},
+		{"expires max;", "max-age=315360000", ""},
+		{"expires -1;", "no-cache", ""},
+		{"expires 2h; add_header Cache-Control public;", "max-age=7200, public", ""},
+		{"add_header Vary Origin;", "+Vary", ""},
+		{"more_set_headers 'X-A: b'; more_clear_headers X-B;", "X-A|X-B", ""},
+		{"add_header X-A $scheme:$server_port;", "https:443", ""},
+		{"proxy_set_header X-User $remote_user;", "request_headers|X-User", "Authorization alone"},
+		{"proxy_read_timeout 59;", "response_timeout: 59s", ""},
+		{"proxy_read_timeout 60;", "!response_timeout", ""},
+		{"proxy_read_timeout 120;", "!response_timeout", ""},
+		{"proxy_read_timeout 121;", "response_timeout: 121s", ""},
+		{"proxy_read_timeout 1d;", "!response_timeout", ""},
+		{"limit_req zone=z burst=4;", "rate_limit: 5/10s", ""},
+		{"location = /old { return 307 /new; }", "/old: { to: /new, code: 307 }", ""},
+	} {
+		o.check(t, "nginx.conf", "limit_req_zone $binary_remote_addr zone=z:1m rate=30r/m;\n"+tlsServer(o.text+"\n"+rootToApp))
+	}
+}
+
+func TestCaddyfileWords(t *testing.T) {
+	for text, want := range map[string]string{
+		"a \\\n b # c\nd": "1:a 2:b| 3:d|", "\"a \\\" b\nc\" `d\\`\ne#f": "1:a \" b\nc 2:d\\| 3:e#f|",
+	} {
+		words, err := caddyWords("Caddyfile", text)
+		var got []string
+		for _, w := range words {
+			got = append(got, fmt.Sprintf("%d:%s%s", w.line, w.text, map[bool]string{true: "|"}[w.last]))
+		}
+		if strings.Join(got, " ") != want || err != nil {
+			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
+		}
 	}
 }
