@@ -116,3 +116,33 @@ func TestMedianFollowsReportsOfPeers(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerIsOverloadedByItsLineAndPace(t *testing.T) {
+	for _, c := range []struct {
+		perSecond uint64
+		waits     int
+		want      bool
+	}{{0, 63, false}, {0, 64, true}, {1000, 299, false}, {1000, 301, true}} {
+		l := line{waits: c.waits}
+		l.accepted(5000, start)
+		l.accepted(5000+2*c.perSecond, start.Add(2*time.Second))
+		l.accepted(0, start.Add(3*time.Second)) // a counter that starts anew says nothing of the pace
+		if got := l.long(); got != c.want {
+			t.Errorf("%+v: got %v at a pace of %v", c, got, l.pace)
+		}
+	}
+}
+
+func TestForgottenPeerLeavesNothingBehind(t *testing.T) {
+	r := newRig(t)
+	r.peer("b")
+	r.b.SetNode("b", Node{Zone: "east", Weight: 2})
+	if got := r.p.peers.byName["b"].node; got != (Node{Zone: "east", Weight: 2}) {
+		t.Errorf("got %+v, want the peer's zone and weight", got)
+	}
+	r.b.Forget("b")
+	r.p.SetReport("b", Report{Ready: 1}, start)
+	if got := r.p.peers.byName["b"]; got.node != (Node{}) || got.heard {
+		t.Errorf("got %+v, want a peer that is not known", got)
+	}
+}
