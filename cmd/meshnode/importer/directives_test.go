@@ -48,6 +48,8 @@ func TestNginxConditionsAndRewrites(t *testing.T) {
 		{"if ($http_user_agent ~ bot) { return 200; }", "!" + closedPart, "these requests as well"},
 		{"if (-f $document_root/down.html) { return 503; }", "!" + closedPart, "maintenance_page"},
 		{"rewrite ^/old$ /new permanent;", "/old: /new", ""},
+		{"rewrite ^/$ /app permanent;", "/: /app", ""},
+		{"rewrite ^/$ https://b.test/ permanent;", "/: https://b.test/", ""},
 		{"rewrite ^/old$ /new redirect;", "/old: { to: /new, code: 302 }", ""},
 		{"rewrite ^/old/(.*)$ /new/$1 permanent;", "/old/*: /new/*", "itself is redirected too"},
 		{"error_page 497 502 /e.html; location = /e.html { alias /srv/down.html; }", "502|/srv/down.html|!497:", ""},

@@ -76,7 +76,7 @@ func refuses(code string) bool {
 
 var (
 	ownHost = regexp.MustCompile(`^(https?|\$scheme|\$http_x_forwarded_proto)://\$(host|http_host|server_name)(:\d+)?`)
-	whole   = regexp.MustCompile(`^\^?(\(\.\*\)|/\(\.\*\)|/\?\(\.\*\)|\.\*|/|/\.\*)?\$?$`)
+	whole   = regexp.MustCompile(`^(\^?((\(\.\*\)|/\(\.\*\)|/\?\(\.\*\)|\.\*|/\.\*)\$?|/)?|\$)$`) // not ^/$, which is the root alone
 )
 
 // leads adds a redirect from a path, or from all that is below it too, to a target with variables. It reports whether an app file can say it.
