@@ -165,7 +165,7 @@ func takesGzip(r *http1.Request) (takes bool) {
 		for one := range bytes.SplitSeq(f.Value, []byte{','}) {
 			name, rest, _ := bytes.Cut(one, []byte{';'})
 			if http1.Is(bytes.TrimSpace(name), "gzip") {
-				q := bytes.TrimLeft(bytes.ReplaceAll(rest, []byte(" "), nil), "q=")
+				q := bytes.TrimLeft(bytes.TrimSpace(rest), "qQ= ")
 				return len(bytes.Trim(q, "0.")) > 0 || len(q) == 0
 			}
 		}

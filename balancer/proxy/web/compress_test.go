@@ -9,7 +9,7 @@ import (
 
 func TestWhichClientsTakeGzip(t *testing.T) {
 	for value, want := range map[string]bool{"gzip": true, "br, GZIP ; q=0.001": true, "gzip;q=1.0": true,
-		"gzip;q=0": false, "gzip; q=0.000, br": false, "br": false, "": false} {
+		"gzip;q=0": false, "gzip;Q=0": false, "gzip;\tq=0": false, "gzip; q=0.000, br": false, "br": false, "": false} {
 		if got := takesGzip(requestWith(t, "Accept-Encoding: "+value+"\r\n")); got != want {
 			t.Errorf("%q: got %v, want %v", value, got, want)
 		}
