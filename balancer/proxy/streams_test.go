@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"meshnode/balancer"
 )
 
 // silent is a peer whose process is stopped: the kernel accepts, nobody answers.
@@ -63,6 +65,10 @@ func TestSilentPeerIsHedgedHere(t *testing.T) {
 	n.idle()
 	if st := n.srv.Stats(); st.Hedged != 1 || st.HandedOff != 1 {
 		t.Errorf("%+v", st)
+	}
+	decisions := n.bal.Picker(app).Explain(balancer.PickInfo{Now: time.Now()}, 2).Last
+	if len(decisions) != 2 || decisions[0].Client != decisions[1].Client {
+		t.Errorf("the policy hash needs the client's address in both decisions: %+v", decisions)
 	}
 }
 
