@@ -83,7 +83,11 @@ func TestStoppedAndEnding(t *testing.T) {
 		signal syscall.Signal
 		event  int
 	}{{unix.SIGSTOP, unix.WSTOPPED}, {unix.SIGKILL, unix.WEXITED}} {
-		if err := errors.Join(unix.Kill(pid, c.signal), unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), c.event|unix.WNOWAIT, nil)); err != nil {
+		err := unix.Kill(pid, c.signal)
+		if err == nil {
+			err = unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), c.event|unix.WNOWAIT, nil)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 		if ended := c.signal == unix.SIGKILL; Stopped(pid) == ended || Ending(pid) != ended || hasEnded(pid) != ended {

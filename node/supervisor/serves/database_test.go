@@ -150,7 +150,8 @@ func TestSentinelRecognizesTheInstance(t *testing.T) {
 		addr := fakeRedis(t, map[string]string{"AUTH ann own": "+OK\r\n", "SENTINEL MASTER db": redisList(c.state + " config-epoch 12"),
 			"SENTINEL GET-MASTER-ADDR-BY-NAME db": redisList(c.named)})
 		env := map[string]string{"SENTINEL_USER": "ann", "SENTINEL_AUTH": "own", "REDISCLI_AUTH": "other"}
-		s := NewDatabase([]string{"redis-sentinel", "db", addr, "bare"}, "127.0.0.1:7", func(name string) string { return env[name] }).sentinels
+		words := []string{"redis-sentinel", "db", addr, "bare"}
+		s := NewDatabase(words, "127.0.0.1:7", func(name string) string { return env[name] }).sentinels
 		if s.addrs[1] != "bare:26379" {
 			t.Errorf("got address %q, want the default port", s.addrs[1])
 		}
