@@ -150,8 +150,8 @@ func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
 func (s *Supervisor) discard(k keeper.Kept) {
 	closeFDs(k.FDs)
 	_ = s.o.Keeper.Drop(k.Name) // a keeper that is gone takes the worker with it
-	if k.PID <= 1 {
-		return // it has no process
+	if k.PID <= 1 || k.Reaped {
+		return // it has no process, and its number may be another's
 	}
 	_ = unix.Kill(-k.PID, unix.SIGKILL)
 	s.wg.Go(func() {

@@ -4,7 +4,9 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"reflect"
+	"syscall"
 	"testing"
 	"time"
 
@@ -61,6 +63,19 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 	s.want("status", []any{st.State, st.Worker, st.Release, st.Restarts, st.Finished}, "[ready a/3#7 4 5 2]")
 	s.want("its slot knows it", []bool{sl.latest.Load() == p, sl.lastReady == p, len(s.sup.serving()) == 1}, "[true true true]")
 	s.want("router", s.r.said(), "[route a/3#7]")
+}
+
+func TestUnreadableRecordOfAReapedWorkerKillsNothing(t *testing.T) {
+	other := exec.Command("sleep", "60") // it has the number that the worker had
+	other.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	newBench(t).sup.Adopt([]keeper.Kept{{Name: keptAs("a/0#1"), Meta: []byte("{"), PID: other.Process.Pid, Reaped: true}})
+	_ = other.Process.Signal(syscall.SIGTERM) // a SIGKILL before it would win
+	if err := other.Wait(); err == nil || err.Error() != "signal: terminated" {
+		t.Errorf("the other program ended with %v, want the test's SIGTERM", err)
+	}
 }
 
 func TestEmbeddedWorkerServesAndIsReplacedAfterAFailure(t *testing.T) {
