@@ -1,0 +1,106 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"meshnode/mesh"
+	"meshnode/mesh/meshtest"
+	"meshnode/node/api"
+)
+
+func TestServerWithoutASuccessorStays(t *testing.T) {
+	withServer(t, func(t *testing.T, f fixture) {
+		f.all.o.Drain = func() { t.Error("a server that may not leave is drained") }
+		f.all.o.End = func(why error) { t.Errorf("a server that may not leave is ended: %v", why) }
+		c := &Control{base: f.base, all: f.all}
+		for want, other := range map[string]mesh.Member{
+			"this is the last server": member("h1", mesh.Failed),
+			"h2 has the only vote":    temporaryMember("spot", mesh.Alive),
+		} {
+			f.setOthers(other)
+			wantError(t, errorOf(f.all.leave(t.Context(), api.Request{}, api.None{})), api.CodeInvalid, want)
+			wantError(t, errorOf(f.all.leaveSoon(t.Context(), api.Request{}, api.None{})), api.CodeInvalid, want)
+			equal(t, "leaving", c.IsLeaving(), false)
+			equal(t, "needed for the majority", c.IsNeededForMajority(), other.Status.Up())
+		}
+	})
+}
+
+func TestServerWithoutAVoteMayLeave(t *testing.T) {
+	withServer(t, func(t *testing.T, f fixture) {
+		var ended error
+		f.all.o.End = func(why error) { ended = why }
+		f.cluster.ID = "h2-3" // the only vote is that of another identity
+		f.setOthers(member("h1", mesh.Alive))
+		c := &Control{base: f.base, all: f.all}
+		must(t, errorOf(f.all.leaveSoon(t.Context(), api.Request{}, api.None{})))
+		if !errors.Is(ended, ErrToldToLeave) || !c.IsLeaving() || c.IsNeededForMajority() {
+			t.Errorf("ended with %v, leaving %v, needed %v", ended, c.IsLeaving(), c.IsNeededForMajority())
+		}
+	})
+}
+
+func TestLeaveOfAnotherServer(t *testing.T) {
+	withServer(t, func(t *testing.T, f fixture) {
+		spot := temporaryMember("spot", mesh.Failed)
+		f.setOthers(member("left", mesh.Left), member("down", mesh.Failed), member("old", mesh.Alive), spot)
+		client := f.serve(f.all.routes())
+		leave := func(node string) error {
+			return errorOf(api.Ask(t.Context(), client, api.OpLeaveMember, api.None{}, node))
+		}
+		must(t, leave("left"))
+		wantError(t, leave("nobody"), api.CodeNotFound, `there is no server "nobody"`)
+		wantError(t, leave("spot"), api.CodeConflict, "the temporary server spot cannot be reached")
+		wantError(t, leave("down"), api.CodeConflict, "down is down")
+		wantError(t, leave("old"), api.CodeOutdated, "old runs an older version")
+		wantError(t, leave("h2"), api.CodeInvalid, "h2 has the only vote")
+	})
+}
+
+func TestLeavingServerKeepsItsDataWhileItHasAVote(t *testing.T) {
+	for _, tt := range []struct {
+		id    string
+		why   error
+		waits bool
+	}{{"h2-2", nil, true}, {"h2-3", ErrLeft, false}} {
+		withServer(t, func(t *testing.T, f fixture) {
+			network := meshtest.New(meshtest.Options{})
+			defer network.Close()
+			host := network.Host("10.0.0.1:7946")
+			packets, err := host.Packets()
+			must(t, err)
+			refuse := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+			f.cluster.Gossip, err = mesh.Open(mesh.Options{Self: mesh.Member{Name: "h2", ID: tt.id, Addr: host.Addr()}, Packets: packets,
+				GossipListener: &pipeListener{conns: make(chan net.Conn)}, LoadListener: &pipeListener{conns: make(chan net.Conn)},
+				DialGossip: refuse, DialLoad: refuse})
+			must(t, err)
+			defer f.cluster.Gossip.Close()
+			f.setOthers(member("h1", mesh.Alive))
+			var steps []string
+			// The vote, if any, is the server's once the leave has begun.
+			f.cluster.ID = "h2-3"
+			f.all.o.Drain = func() { steps, f.cluster.ID = append(steps, "drain"), tt.id }
+			f.all.o.End = func(why error) { steps = append(steps, fmt.Sprint("end: ", why)) }
+			begun := time.Now()
+			must(t, errorOf(f.all.leave(t.Context(), api.Request{}, api.None{})))
+			equal(t, "steps", steps, []string{"drain", fmt.Sprint("end: ", tt.why)})
+			equal(t, "waited for the vote to be taken", time.Since(begun) >= voteWait, tt.waits)
+		})
+	}
+}
+
+func TestRecoveryIsRefusedWithAQuorum(t *testing.T) {
+	withServer(t, func(t *testing.T, f fixture) {
+		c := &rescue{base: f.base}
+		_, err := c.recover(t.Context(), api.Request{}, api.RecoverRequest{})
+		wantError(t, err, api.CodeConflict, "a quorum, with h2 as the leader")
+		got, err := c.recovered(t.Context(), api.Request{}, api.None{})
+		must(t, err)
+		equal(t, "last recovery", got, api.Recovery{})
+	})
+}

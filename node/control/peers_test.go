@@ -1,0 +1,107 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"meshnode/mesh"
+	"meshnode/mesh/mux"
+	"meshnode/node/api"
+	"meshnode/node/bundle/backup"
+	"meshnode/node/cluster"
+)
+
+// besidePeer returns a server without a configuration, whose only member h1 answers these routes on a loopback address.
+func besidePeer(t *testing.T, routes ...api.Route) base {
+	t.Helper()
+	key, err := mux.NewKey()
+	must(t, err)
+	open := func(name string) *mux.Mux {
+		port, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Key: &key,
+			Self: mux.Identity{ID: name + "-2", Name: name, Role: mux.RoleServer}})
+		must(t, err)
+		t.Cleanup(func() { _ = port.Close() })
+		return port
+	}
+	port, peer := open("h1"), member("h1", mesh.Alive)
+	server, l := api.NewServer(api.Options{Routes: routes}), port.Listen(mux.API)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(l) })
+	view := &cluster.View{Node: "h2", ID: "h2-2", Mux: open("h2")}
+	peer.Addr = port.Addr().String()
+	view.SetMembers(map[string]mesh.Member{"h1": peer})
+	t.Cleanup(func() {
+		_, _ = view.Close(), server.Close()
+		serving.Wait()
+	})
+	return base{cluster: view}
+}
+
+// A new server may have the address of a lost one.
+func TestOnlyTheServerItselfCountsAsAnswering(t *testing.T) {
+	state := &api.ServerState{ID: "h1-2", LastIndex: 7}
+	c := &rescue{base: besidePeer(t, api.OpLocalStatus.By(func(context.Context, api.Request, api.Scope) (api.LocalStatus, error) {
+		return api.LocalStatus{Server: state}, nil
+	}))}
+	for id, want := range map[string]*api.ServerState{"h1-2": state, "h1-1": nil} {
+		got, answers := c.askServer(t.Context(), id, c.cluster.Members()["h1"].Addr)
+		equal(t, "state of "+id, got, want)
+		equal(t, "answer of "+id, answers, want != nil)
+	}
+}
+
+func TestBackupTakesAPeersSharedPathsWholeOrNotAtAll(t *testing.T) {
+	var part bytes.Buffer
+	w := backup.NewWriter(&part)
+	must(t, errors.Join(w.AddBytes(backup.SharedName("h1", "shop")+"/a", []byte("its data")), w.Close()))
+	var sent atomic.Int64
+	c := &rescue{base: besidePeer(t, api.OpLocalBackup.By(func(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
+		return errorOf(out.Write(part.Bytes()[:sent.Load()]))
+	}))}
+	var file bytes.Buffer
+	w = backup.NewWriter(&file)
+	sent.Store(int64(part.Len()))
+	must(t, errors.Join(c.addAllShared(t.Context(), w), w.Close()))
+	if !strings.Contains(file.String(), "its data") || len(w.Summary.Missing) > 0 {
+		t.Errorf("the peer's file is not saved; missing: %q", w.Summary.Missing)
+	}
+	sent.Store(1024)
+	if err := c.addAllShared(t.Context(), backup.NewWriter(io.Discard)); !errors.Is(err, backup.ErrDamaged) {
+		t.Errorf("with a part that breaks off: got %v, want %v", err, backup.ErrDamaged)
+	}
+}
+
+func TestSharedPathsAreRestoredOnTheNamedServer(t *testing.T) {
+	c := &rescue{base: besidePeer(t, api.OpLocalRestoreShared.By(func(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
+		got, err := io.ReadAll(in)
+		return errors.Join(err, errorOf(io.WriteString(out, "kept "+string(got))))
+	}))}
+	client := fixture{t: t}.serve(c.routes())
+	var answer bytes.Buffer
+	restore := func(node string) error {
+		return client.Transfer(t.Context(), api.OpRestoreShared, api.Transfer{Parts: []string{node}, Send: strings.NewReader("shop"),
+			Read: func(r io.Reader) error { return errorOf(answer.ReadFrom(r)) }})
+	}
+	must(t, restore("h1"))
+	equal(t, "answer", answer.String(), "kept shop")
+	wantError(t, restore("h9"), api.CodeNotFound, `there is no server "h9"`)
+}
+
+func TestLeaveIsPassedOnToTheNamedServer(t *testing.T) {
+	c := &overview{base: besidePeer(t, api.OpLocalLeave.By(func(context.Context, api.Request, api.None) (api.None, error) {
+		return api.None{}, api.Errorf(api.CodeInvalid, "", "h1 has the only vote")
+	}))}
+	peer := c.cluster.Members()["h1"]
+	for !peer.KnowsTemporary() {
+		peer.Forwards++
+	}
+	c.cluster.SetMembers(map[string]mesh.Member{"h1": peer})
+	client := fixture{t: t}.serve([]api.Route{api.OpLeaveMember.By(c.leaveMember)})
+	wantError(t, errorOf(api.Ask(t.Context(), client, api.OpLeaveMember, api.None{}, "h1")), api.CodeInvalid, "h1 has the only vote")
+}
