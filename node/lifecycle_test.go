@@ -7,10 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh/mux"
+	"meshnode/node/cluster"
+	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
 )
 
@@ -65,4 +68,21 @@ func TestFounderKeepsItsKeyOutOfLogs(t *testing.T) {
 			t.Errorf("got %q, want %q, and a word of admit only with a key", got, tt.want)
 		}
 	}
+}
+
+func TestNodeIsHealthyUntilItDrains(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, err := clustertest.Open(t.Context(), t.TempDir(), "a-1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer st.Close()
+		n := &Node{cluster: &cluster.View{Store: st}}
+		for draining, want := range map[bool]string{false: "ok", true: "draining"} {
+			n.cluster.Draining.Store(draining)
+			if ok, got := n.healthy(); ok == draining || got != want {
+				t.Errorf("got %v, %q; want %v, %q", ok, got, !draining, want)
+			}
+		}
+	})
 }

@@ -123,3 +123,17 @@ func TestProgressOfThisServer(t *testing.T) {
 		}
 	})
 }
+
+func TestOpenPortOfADatabaseIsExposed(t *testing.T) {
+	withLocal(t, func(t *testing.T, f fixture, l *local) {
+		app := newApp("db", "x")
+		app.Listen = []string{":5432"}
+		f.put(app, false)
+		if got := l.exposureWarnings(api.Scope{}); len(got) != 1 || got[0].Code != "exposed" || got[0].App != "db" || got[0].Remedy == "" {
+			t.Errorf("got %+v, want one warning about db, with a remedy", got)
+		}
+		equal(t, "of another app", summaries(l.exposureWarnings(api.Only("web"))), nil)
+		l.o.Settings.AppBind = "127.0.0.1"
+		equal(t, "bound to loopback", summaries(l.exposureWarnings(api.Scope{})), nil)
+	})
+}
