@@ -161,3 +161,18 @@ func TestStartupRefusals(t *testing.T) {
 		t.Errorf("%q", *calls)
 	}
 }
+
+func TestStartupTwiceAsksForNoRestart(t *testing.T) {
+	term := offline(t)
+	bootable(term, "root")
+	term.environ = append(term.environ, "PATH=/last")
+	term.touch(t, "active")
+	term.ends(t, "startup", exitDone, "keeps its old flags")
+	term.expect(t, "startup", exitDone, "the node starts now, and with this server; look with: systemctl status meshnode\n", "")
+	term.ends(t, "startup -print", exitDone, "PATH=/last")
+	term.boot.systemctl = func(context.Context, ...string) error { return errors.New("no bus") }
+	term.ends(t, "startup", exitFailed, "no bus")
+	if term.ends(t, "unstartup", exitFailed, "no bus"); !exists(term.path(unitName)) {
+		t.Error("the unit of a service that still runs was removed")
+	}
+}

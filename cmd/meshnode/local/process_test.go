@@ -4,6 +4,9 @@ package local
 
 import (
 	"context"
+	"errors"
+	"net"
+	"os"
 	"os/exec"
 	"testing"
 	"time"
@@ -23,5 +26,41 @@ func TestEndProcess(t *testing.T) {
 		if err := <-ended; err == nil {
 			t.Error("it ended by itself")
 		}
+	}
+}
+
+func TestProcessMayFinishItsWork(t *testing.T) {
+	for _, end := range []func(context.Context, int, time.Duration, time.Duration) error{EndProcess, endByNumber} {
+		c := exec.CommandContext(t.Context(), "sh", "-c", "trap '' TERM; echo; read line")
+		in, inErr := c.StdinPipe()
+		out, outErr := c.StdoutPipe()
+		if err := errors.Join(inErr, outErr, c.Start()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := out.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if err := end(t.Context(), c.Process.Pid, 10*time.Millisecond, time.Millisecond); !errors.Is(err, errLingers) {
+			t.Errorf("got %v, want %v", err, errLingers)
+		}
+		if _, err := in.Write([]byte("\n")); errors.Join(err, c.Wait()) != nil {
+			t.Errorf("the process did not end by itself: %v", c.ProcessState)
+		}
+	}
+}
+
+func TestFindListener(t *testing.T) {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", t.TempDir()+"/s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	conn, err := new(net.Dialer).DialContext(t.Context(), "unix", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got, err := FindListener(conn); got != os.Getpid() || err != nil {
+		t.Errorf("got %d, %v, want %d", got, err, os.Getpid())
 	}
 }

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"meshnode/cmd/meshnode/project"
+	"meshnode/node/api"
+	"meshnode/node/bundle"
+	"meshnode/store/spec"
+)
+
+func TestNativeModulesDecideWhoBuilds(t *testing.T) {
+	term := offline(t)
+	term.touch(t, "package-lock.json")
+	for _, tt := range []struct {
+		build                   serverBuild
+		platform, node, program string
+		noWorkers, wantOnServer bool
+	}{
+		{platform: "linux/amd64", node: "v22.1"},
+		{platform: "linux/amd64", node: "v20.1", wantOnServer: true},
+		{platform: "linux/amd64", node: "v20.1", program: "/opt/node"},
+		{platform: "linux/arm64", wantOnServer: true},
+		{platform: "linux/arm64", noWorkers: true},
+		{platform: "darwin/arm64", noWorkers: true, wantOnServer: true},
+		{platform: "windows"},
+		{platform: "darwin/arm64", build: serverBuild{place: buildHere}},
+		{platform: "darwin/arm64", build: serverBuild{guarded: true, command: "make"}},
+		{platform: "darwin/arm64", build: serverBuild{guarded: true}, wantOnServer: true},
+		{platform: "darwin/arm64", build: serverBuild{command: "make"}, wantOnServer: true},
+		{platform: "darwin/arm64", build: serverBuild{place: buildAuto, guarded: true, command: "make"}, wantOnServer: true},
+	} {
+		client := pipedClient(t, always(api.OpBuilder, api.Builder{Platform: "linux/amd64", NodeJS: "v22.0", NoWorkers: tt.noWorkers}))
+		p := &project.Project{Root: term.dir, Apps: []spec.App{{Dir: term.dir, Command: []string{tt.program}}}, Say: term.say}
+		err := tt.build.checkModules(t.Context(), client, p, []bundle.Native{{Platforms: []string{tt.platform}, Node: tt.node}})
+		if errors.Is(err, errUnfit) != tt.wantOnServer || (err != nil) != tt.wantOnServer || tt.build.forced != tt.wantOnServer {
+			t.Errorf("%+v: got %v", tt, err)
+		}
+	}
+}
+
+func TestBuildPlaceIsRecalled(t *testing.T) {
+	var plain, onServer api.Description
+	plain.App.Bundle.Name, plain.App.Process.SecretEnv = "x", map[string]string{"A": "b"}
+	onServer.App.Bundle.Name, onServer.BuildOn = "x", buildServer
+	for given, want := range map[string]string{"": buildServer, buildHere: buildHere, buildAuto: ""} {
+		b := serverBuild{place: given}
+		b.recallPlace(t.Context(), pipedClient(t, always(api.OpDescribe, plain, onServer, plain)), []string{"a", "b", "c"})
+		if b.remembered() != want || b.guarded != (given == "") {
+			t.Errorf("given %q: got %+v, want %q", given, b, want)
+		}
+	}
+}
+
+func TestServerBuildReplacesTheSources(t *testing.T) {
+	term := offline(t)
+	build := api.OpBuild.By(func(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
+		if in.App.Name != "shop" || in.Memory != 5 || strings.Join(append(append(in.Installs, in.Builds...), in.Ignore...), "") != "abc" {
+			t.Errorf("got the request %+v", in)
+		}
+		return func(_ context.Context, stdio api.Stdio) (api.BuildResult, error) {
+			_, err := io.WriteString(stdio.Out, "one\r\ntwo\rthree")
+			return api.BuildResult{Name: "made", Files: 2, Bytes: 2048, Notes: []string{"note"}, Nodes: []string{"n"}}, err
+		}, nil
+	})
+	req := api.DeployRequest{Project: "shop", Apps: []spec.App{{Name: "db"}, {Name: "shop"}}}
+	req.Apps[1].Bundle.Name = "sources"
+	b := serverBuild{memory: 5, plan: project.ServerBuild{Installs: []string{"a"}, Builds: []string{"b"}, Ignore: []string{"c"}}}
+	nodes, err := b.run(t.Context(), term.console, pipedClient(t, build), req)
+	if got := req.Apps[1].Bundle; err != nil || len(nodes) != 1 || got.Name != "made" || got.Files != 2 || got.Bytes != 2048 {
+		t.Errorf("got %+v, %v, %v", got, nodes, err)
+	}
+	if !req.Apps[0].Bundle.IsZero() {
+		t.Error("an app without files got some")
+	}
+	if got, want := term.errs.String(), "  one\n  two\n  three\nwarning: note\nbuilt 2 files, 2.0KiB\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
