@@ -1,0 +1,59 @@
+package backup
+
+import (
+	"archive/tar"
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestNotesOfAPeerAreKeptUpToALimit(t *testing.T) {
+	var part bytes.Buffer
+	peer, asked := NewWriter(&part), NewWriter(io.Discard)
+	for range maxNotes {
+		peer.Note("%s", "100%")
+		peer.lack("theirs")
+	}
+	asked.Note("mine")
+	asked.lack("mine")
+	must(t, peer.Close(), asked.Append(&part))
+	if s := asked.Summary; len(s.Notes) != maxNotes || len(s.Missing) != maxNotes || s.Notes[1] != "100%" {
+		t.Errorf("got %d notes and %d gaps, want %d of each, unchanged", len(s.Notes), len(s.Missing), maxNotes)
+	}
+}
+
+// truncating empties a file as soon as a part of it has been saved.
+type truncating struct {
+	bytes.Buffer
+	path string
+}
+
+func (w *truncating) Write(b []byte) (int, error) {
+	_, _ = w.Buffer.Write(b)
+	return len(b), os.Truncate(w.path, 0)
+}
+
+func TestFileThatShrinksIsSavedWithAWarning(t *testing.T) {
+	from := folderOf(t, "log", strings.Repeat("x", 256<<10))
+	out := &truncating{path: filepath.Join(from, "log")}
+	w := NewWriter(out)
+	must(t, w.AddTree(from, SharedName("a", "shop")), w.AddTree(from+"/missing", SharedName("a", "blog")), w.Close())
+	summary, err := Read(out, func(*tar.Header, io.Reader) error { return nil })
+	if err != nil || len(summary.Notes) != 1 || !strings.Contains(summary.Notes[0], "shop/log changed") {
+		t.Errorf("got %v, %v, want a whole snapshot with one warning", summary.Notes, err)
+	}
+}
+
+func TestOnlySharedFoldersAreExtracted(t *testing.T) {
+	for _, name := range []string{Configuration, "other/a/shop", SharedName("a", "shop"), SharedName("a", "../x")} {
+		var file bytes.Buffer
+		w := NewWriter(&file)
+		must(t, w.AddBytes(name, nil), w.Close())
+		if _, err := Extract(&file, t.TempDir()); err == nil || !strings.Contains(err.Error(), "is no shared file") {
+			t.Errorf("%s: got %v, want a refusal", name, err)
+		}
+	}
+}
