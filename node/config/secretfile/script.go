@@ -2,6 +2,7 @@ package secretfile
 
 import (
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -97,7 +98,8 @@ func readScript(file string, text []byte, imports *importer) module {
 		r.next() // a bracket too many
 	}
 	last, isObject := self["exports"].(object)
-	if len(exports) > 0 && (!isObject || len(last) != len(exports)) { // named exports beside a default one
+	replaced := reflect.ValueOf(last).Pointer() != reflect.ValueOf(exports).Pointer()
+	if len(exports) > 0 && replaced { // named exports beside a default one
 		return module{[]any{self["exports"], exports}, true, r.objects}
 	}
 	return module{self["exports"], !isObject || len(last) > 0, r.objects}

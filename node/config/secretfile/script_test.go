@@ -29,6 +29,7 @@ func TestImportsAndExports(t *testing.T) {
 		{"import A from './k'", "const v = 'b'; export { v as default }", "/p/k.js"},
 		{"import { x, A } from './k'", "const v = 'b'; export { v as A }", "/p/k.js"},
 		{"import { A } from './k'", "export const A = 'b'; export default { host: x, port: y }", "/p/k.js"},
+		{"import { A } from './k'", "export const A = 'b'; export default { port: y }", "/p/k.js"},
 		{"import * as k from './k'; const A = k.v", "export let v = 'b'", "/p/k.js"},
 		{"const { v: A } = await import('./k.js')", "exports.v = 'b'", "/p/k.js"},
 		{"const { x = 1, A } = require('./k')", "module.exports.A = 'b'", "/p/k.js"},
