@@ -56,10 +56,11 @@ func outside(dir, root, top string) string {
 	if err != nil {
 		return ""
 	}
-	needs := maps.Clone(m.Needs)
+	needs := map[string]string{}
+	maps.Copy(needs, m.Needs)
 	if script, _ := m.Start(dir, false); script == "npm" { // which may be a program of theirs
 		for name := range m.ForBuild {
-			if strings.Contains(" "+m.Scripts["start"]+" ", " "+filepath.Base(name)+" ") && needs != nil {
+			if strings.Contains(" "+m.Scripts["start"]+" ", " "+filepath.Base(name)+" ") {
 				needs[name] = ""
 			}
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestWorkspaceIsDeployedWhereItIsNeeded(t *testing.T) {
-	const needs, tool = `{"dependencies":{"a":"1"}}`, `{"dependencies":{},"devDependencies":{"a":"1"},"scripts":{"start":"%s go"}}`
+	const needs, tool = `{"dependencies":{"a":"1"}}`, `{"devDependencies":{"a":"1"},"scripts":{"start":"%s go"}}`
 	for _, tt := range []struct {
 		manifest, files string
 		want            bool
