@@ -111,7 +111,8 @@ func (s *shop) deployProject(t *testing.T) {
 `)
 	s.nodes[0].Must("deploy", s.dir)
 	s.expectVersion(t, "two")
-	r := s.nodes[0].Run("exec", "shop", "-node", s.nodes[1].Name, "--", "sh", "-c", "echo $TOKEN on $MESHNODE_NODE; echo kept >uploads/a; exit 7")
+	const script = "echo $TOKEN on $MESHNODE_NODE; echo kept >uploads/a; exit 7"
+	r := s.nodes[0].Run("exec", "shop", "-node", s.nodes[1].Name, "--", "sh", "-c", script)
 	if wantText(t, "exec", r.Out, secret+" on "+s.nodes[1].Name); r.Code != 7 {
 		t.Errorf("exec ends with %d, want 7: %s", r.Code, r.Err)
 	}
@@ -142,7 +143,8 @@ func (s *shop) showHistory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantText(t, "/metrics", string(text), `meshnode_app_requests_total{app="shop",status="2xx"}`, `meshnode_app_workers_ready{app="shop"} 1`)
+	wantText(t, "/metrics", string(text), `meshnode_app_requests_total{app="shop",status="2xx"}`,
+		`meshnode_app_workers_ready{app="shop"} 1`)
 }
 
 func (s *shop) scale(t *testing.T) {

@@ -28,10 +28,10 @@ func TestCapacityText(t *testing.T) {
 }
 
 func TestLatencyHasTwoDigits(t *testing.T) {
-	for micros, want := range map[time.Duration]string{
+	for micros, want := range map[int]string{
 		9940: "9.9 ms", 9960: "10 ms", 99000: "99 ms", 106000: "110 ms", 994000: "990 ms", 995001: "1.0 s", 12400000: "12 s",
 	} {
-		if got := FormatLatency(micros * time.Microsecond); got != want {
+		if got := FormatLatency(time.Duration(micros) * time.Microsecond); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -63,8 +63,8 @@ func TestEventAndHistoryQueries(t *testing.T) {
 	if got, err := (EventQuery{}).from(request(nil)); err != nil || got != (EventQuery{Lines: MaxEvents}) {
 		t.Errorf("got %+v, %v, want all events", got, err)
 	}
-	for seconds, ok := range map[time.Duration]bool{5: true, 60: true, 900: true, 0: false, 30: false} {
-		q := HistoryQuery{App: "a", Step: seconds * time.Second}
+	for seconds, ok := range map[int]bool{5: true, 60: true, 900: true, 0: false, 30: false} {
+		q := HistoryQuery{App: "a", Step: time.Duration(seconds) * time.Second}
 		if got, err := q.from(request(q.values())); (err == nil) != ok || ok && got != q {
 			t.Errorf("%+v: got %+v, %v", q, got, err)
 		}

@@ -51,10 +51,10 @@ func TestWhichChangesOfFilesCount(t *testing.T) {
 
 func TestChangeDuringAnUpgradeIsNotMissed(t *testing.T) {
 	s, dir, start := newStillLife(t), t.TempDir(), time.Unix(1e9, 0)
-	for name, after := range map[string]time.Duration{"a.js": 20, "b.js": 10, "logs/c": 30, "future.js": 5e9} {
+	for name, after := range map[string]int64{"a.js": 20, "b.js": 10, "logs/c": 30, "future.js": 5e9} {
 		path := filepath.Join(dir, name)
 		put(t, path)
-		if err := os.Chtimes(path, start, start.Add(after*time.Second)); err != nil {
+		if err := os.Chtimes(path, start, start.Add(time.Duration(after)*time.Second)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -82,9 +82,10 @@ func TestStatusOfAJob(t *testing.T) {
 func TestRefusalsAreCountedByRelease(t *testing.T) {
 	s := runningSim(t)
 	s.spawnErr = "no file"
-	for _, want := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
-		if s.send(startCommand{spec: simSpec(2)}); s.status.RetryAt.Sub(s.now) != want*time.Second {
-			t.Fatalf("got a retry after %v, want %v", s.status.RetryAt.Sub(s.now), want*time.Second)
+	for _, seconds := range []int{1, 2, 4, 8, 16, 30, 30} {
+		want := time.Duration(seconds) * time.Second
+		if s.send(startCommand{spec: simSpec(2)}); s.status.RetryAt.Sub(s.now) != want {
+			t.Fatalf("got a retry after %v, want %v", s.status.RetryAt.Sub(s.now), want)
 		}
 	}
 	s.send(startCommand{spec: simSpec(3)})

@@ -58,11 +58,11 @@ func TestReserveOfStreamsExpires(t *testing.T) {
 		if w.takesOneOf(0) || !w.takesOneOf(1) || w.areInTheWay() || w.nextForStream(reservedStreams) != request {
 			t.Error("the reserve does not go to the client with a request")
 		}
-		time.Sleep(reserveTime - 1)
+		time.Sleep(reserveTime - time.Nanosecond)
 		if w.takesOneOf(reservedStreams) || !w.takesOneOf(reservedStreams+1) || !w.areInTheWay() {
 			t.Error("a silent client must get only streams beyond the reserve")
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		if !w.takesOneOf(1) || w.areInTheWay() {
 			t.Error("the reserve has not expired")
 		}

@@ -99,8 +99,8 @@ func TestLogsOutlastARelease(t *testing.T) {
 func TestChunkCacheIsKeptForThirtyDays(t *testing.T) {
 	cache := folderWith(t, "meshnode/other")
 	fresh, old, other := ChunkCache(cache, "/a"), ChunkCache(cache, "/b"), filepath.Join(cache, "meshnode/other")
-	for path, days := range map[string]time.Duration{fresh: 29, old: 31, other: 31} {
-		at := time.Now().Add(-days * 24 * time.Hour)
+	for path, days := range map[string]int{fresh: 29, old: 31, other: 31} {
+		at := time.Now().Add(-time.Duration(days) * 24 * time.Hour)
 		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, at, at)); err != nil {
 			t.Fatal(err)
 		}

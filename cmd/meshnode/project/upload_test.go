@@ -54,7 +54,7 @@ func TestUploader(t *testing.T) {
 		return api.None{}, nil
 	}))
 	u, dry := &Uploader{Client: client, Codec: codec}, &Uploader{Client: client, Codec: codec, DryRun: true}
-	chunks = append(chunks, chunks[1])
+	chunks = slices.Concat(chunks, chunks[1:2])
 	err = errors.Join(dry.Keep(t.Context(), chunks), u.Keep(t.Context(), chunks), u.Keep(t.Context(), chunks[:1]))
 	if err != nil || len(bodies) != 2 {
 		t.Fatalf("got %v and %d requests, want 2", err, len(bodies))

@@ -221,6 +221,7 @@ func TestHalfOpenClients(t *testing.T) {
 	hosts := manyAddresses(t, l)
 	const get = "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
 	const health = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+	const status = "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
 	sock := filepath.Join(n.Dir, "meshnode.sock")
 	direct, relayed := ask{"tcp", n.IP + ":3000", get}, ask{"tcp", door.IP + ":3000", get}
 	for _, e := range []ear{
@@ -228,7 +229,7 @@ func TestHalfOpenClients(t *testing.T) {
 		{"an app's port, relayed", door, "tcp", door.IP + ":3000", 7000, relayed, true}, // two descriptors each, of 20,000
 		{"the peer port", n, "tcp", n.IP + ":7946", 10000, relayed, false},
 		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health}, false},
-		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"}, false},
+		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, status}, false},
 	} {
 		t.Run(e.name, func(t *testing.T) { siege(t, l, e, hosts) })
 	}
