@@ -193,7 +193,7 @@ func TestOperatorCountsUntilReplacedRevokedOrExpired(t *testing.T) {
 		must(t, err)
 		equal(t, "operators", list, []api.Operator{ann, bob})
 
-		time.Sleep(time.Until(ann.Expires))
+		advanceClock(time.Until(ann.Expires))
 		wantError(t, knows(ann), api.CodeForbidden, "expired")
 		list, err = r.operators(ctx, api.Request{}, api.None{})
 		must(t, err)

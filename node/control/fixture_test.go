@@ -27,6 +27,12 @@ type fixture struct {
 	t *testing.T
 }
 
+// advanceClock lets time pass in the bubble. Outside of one it panics.
+func advanceClock(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // withServer runs a test in a bubble of synctest.
 func withServer(t *testing.T, test func(t *testing.T, f fixture)) {
 	t.Helper()

@@ -19,9 +19,9 @@ func TestServerThatGossipHasNotMet(t *testing.T) {
 
 		f.cluster.ID = "h1-2" // the configuration's only server is another one from now on
 		wantError(t, forget("h2-2"), api.CodeNotLeader, "does not lead")
-		time.Sleep(time.Until(f.o.Joiner.Started.Add(unheardAfter - time.Millisecond)))
+		advanceClock(time.Until(f.o.Joiner.Started.Add(unheardAfter - time.Millisecond)))
 		equal(t, "just after the start", summaries(f.all.unheardWarnings(true)), nil)
-		time.Sleep(time.Millisecond)
+		advanceClock(time.Millisecond)
 		equal(t, "later", summaries(f.all.unheardWarnings(true)), []string{api.FindingServer + ": h2 (h2-2:7946) has failed"})
 		f.setOthers()
 		equal(t, "once gossip knows it", summaries(f.all.unheardWarnings(true)), nil)

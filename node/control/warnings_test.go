@@ -74,7 +74,7 @@ func TestFilesOfARefusedReload(t *testing.T) {
 	withLocal(t, func(t *testing.T, f fixture, l *local) {
 		f.put(newApp("web", "x"), false)
 		f.refuse(newApp("web", "x"))
-		time.Sleep(time.Minute)
+		advanceClock(time.Minute)
 		for uptime, want := range map[float64]string{90: "started again runs those", 30: "release 1 were started since"} {
 			status := api.LocalStatus{Workers: []api.WorkerStatus{{App: "web", Release: 1, PID: 7, Uptime: uptime}}}
 			got := l.refusedWarnings(status, api.Scope{})
