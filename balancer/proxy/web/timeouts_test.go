@@ -13,11 +13,11 @@ import (
 	"meshnode/balancer"
 )
 
-// onLoop calls f on the engine's loop with its only client, until f reports true.
+// onLoop calls f on the engine's loop with its only client, until f reports true. The loop signals no change of a client's state.
 func (s *site) onLoop(f func(c *client) bool) {
 	s.t.Helper()
 	sh, done := s.e.shards[0], make(chan bool)
-	for over := time.Now().Add(time.Minute); time.Now().Before(over); time.Sleep(time.Millisecond) {
+	for over, again := time.Now().Add(time.Minute), time.Tick(time.Millisecond); time.Now().Before(over); <-again {
 		if sh.loop.Run(func() { done <- len(sh.clients) == 1 && f(sh.clients[0]) }) && <-done {
 			return
 		}
