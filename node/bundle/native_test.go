@@ -3,6 +3,7 @@ package bundle
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"testing"
 )
@@ -63,5 +64,28 @@ func TestRootAndIndexAtTheirLimits(t *testing.T) {
 		if err := x.check(Root{Files: 1, Bytes: int64(size)}); (err == nil) != want {
 			t.Errorf("a chunk of %d bytes: got %v", size, err)
 		}
+	}
+}
+
+func TestLinkToASiblingFolderLeadsOut(t *testing.T) {
+	dir := t.TempDir() + "/app"
+	write(t, dir, "a", "x", 0o644)
+	must(t, os.Symlink(dir+"2/a", dir+"/link"), os.Symlink(".", dir+"/self"))
+	f, err := list(dir, nil)
+	must(t, err)
+	if f.files[1].Link != dir+"2/a" || len(f.notes) != 1 {
+		t.Errorf("got %v and the notes %q, want the link unchanged and one note", f.files, f.notes)
+	}
+}
+
+func TestNestedIgnoreFileTakesASecretAlong(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "conf/key", "x", 0o644)
+	write(t, dir, "key", "x", 0o644)
+	write(t, dir, "conf/"+IgnoreFile, "!key\n", 0o644)
+	f, err := list(dir, nil)
+	must(t, err)
+	if f.dropSecrets([]string{dir + "/key", dir + "/conf/key"}); len(f.files) != 2 || f.files[1].Path != "conf/key" {
+		t.Errorf("got %v, want conf and conf/key", f.files)
 	}
 }

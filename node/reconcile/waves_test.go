@@ -85,3 +85,14 @@ func TestNeedsAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestCanaryIsNotOnATemporaryServer(t *testing.T) {
+	r := Rolling{Hold: 2, Wave: 9, Peers: []Peer{{Name: "a", Wave: 1, Temporary: true}, {Name: "b", Wave: 1}, {Name: "c", Wave: 1}}}
+	if _, got, _ := Next(r); !slices.Equal(got, []string{"b"}) {
+		t.Errorf("got %v first, want b", got)
+	}
+	r.Turns, r.Peers[1].Proven = []string{"b"}, true
+	if _, got, _ := Next(r); !slices.Equal(got, []string{"c"}) {
+		t.Errorf("got %v next, want only c", got)
+	}
+}

@@ -308,3 +308,76 @@ func TestProgramThatMayHoldItsPortChangesAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestRenewAndStartMakeNewWorkers(t *testing.T) {
+	for _, tc := range []struct{ job, wasStopped, stopped, asked, want bool }{
+		{asked: true, want: true}, {asked: true, stopped: true}, {asked: true, job: true}, {wasStopped: true},
+		{job: true, wasStopped: true, want: true},
+	} {
+		app := project(1, 1)[1]
+		if tc.job {
+			app.Restart.Cron, app.Restart.Off = "0 3 * * *", true
+		}
+		app.Stopped = tc.wasStopped
+		c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": app})}
+		app.Stopped = tc.stopped
+		if item, _ := composeItem(Wanted{App: app, Renew: tc.asked}, c, Activity{}, true, true); item.Renew != tc.want {
+			t.Errorf("%+v: got renew %v", tc, item.Renew)
+		}
+	}
+}
+
+func TestNewAppMustStayUp(t *testing.T) {
+	app := spec.App{Name: "web"}
+	app.Release = 2
+	r := &api.LocalStatus{Progress: map[string]api.NodeProgress{"web": {State: api.StateDone}},
+		Exits: []api.Exit{{App: "web", Release: 2, Failed: true}}, // before it was ready
+		Workers: []api.WorkerStatus{{App: "web", PID: 1, Status: api.WorkerReady, Uptime: 4},
+			{App: "web", PID: 2, Status: api.WorkerReady, Uptime: 9}, {App: "other", PID: 3, Status: api.WorkerReady}}}
+	v, m := View{Config: &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": app})}, Servers: []Server{{Report: r}}}, new(Memory)
+	check := func(want fsm.Action) {
+		t.Helper()
+		if got := judge(spec.Deployment{Settle: 5}, spec.Item{App: "web"}, v, m).action; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	check("")
+	r.Workers[0].Uptime = 5
+	r.Exits = append(r.Exits, api.Exit{App: "web", Release: 1, Failed: true}, api.Exit{App: "web", Release: 2},
+		api.Exit{App: "other", Release: 2, Failed: true})
+	check(fsm.Finish)
+	r.Exits = append(r.Exits, r.Exits[0])
+	check(fsm.Fail)
+}
+
+func TestRollbackTurnsAllLivingServersAtOnce(t *testing.T) {
+	item, v := spec.Item{Want: &project(1, 1)[1]}, View{Servers: []Server{{Name: "c"}, {Name: "b", Down: tick}, {Name: "a"}}}
+	for rollback, want := range map[bool][]string{true: {"a", "c"}, false: nil} {
+		if got := turnsAtOnce(spec.Deployment{Rollback: rollback}, item, v); !slices.Equal(got, want) {
+			t.Errorf("rollback %v: got %v, want %v", rollback, got, want)
+		}
+	}
+}
+
+func TestRollbackKeepsScaleAndRestoresVariables(t *testing.T) {
+	past, now := project(1, 1)[1], project(2, 1)[1]
+	past.Stopped, past.Process.SecretEnv = true, map[string]string{"KEY": "old"}
+	now.Workers, now.Process.SecretEnv = 7, map[string]string{"KEY": "new", "V": "secret", "LATER": "x"}
+	back, want := Former(past, now), map[string]string{"KEY": "old", "LATER": "x"}
+	if back.Stopped || back.Workers != 7 || back.Env["V"] != "1" || !maps.Equal(back.Process.SecretEnv, want) {
+		t.Errorf("got %+v, want 7 running workers, V=1 and the secrets %v", back, want)
+	}
+}
+
+func TestRollbackOfFilesSkipsRefusedReleases(t *testing.T) {
+	at := func(release uint64, version int) spec.App {
+		app := project(version, 1)[1]
+		app.Release = release
+		return app
+	}
+	c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": at(5, 4)}), History: map[string][]spec.Past{
+		"web": {{App: at(1, 1)}, {App: at(2, 2)}, {App: at(3, 3), Refused: "it fell"}, {App: at(4, 4)}}}}
+	if got := undoOfFiles("web", c); len(got) != 1 || got[0].Release != 2 {
+		t.Errorf("got %+v, want release 2", got)
+	}
+}

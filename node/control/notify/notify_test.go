@@ -245,3 +245,20 @@ func TestRetriesHaveABound(t *testing.T) {
 		})
 	}
 }
+
+func TestFindingOfAnAppEndsUnlessItsServerIsSilent(t *testing.T) {
+	for _, c := range []struct {
+		status, what string
+		want         bool
+	}{{"alive", "x on b:", true}, {"left", "x on a:", false}, {"failed", "x on a:", true}, {"failed", "x on ab:", false}} {
+		status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: c.status}}}
+		if got := isHidden(api.Warning{Code: "app_failed", App: "web", What: c.what}, status, nil); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+	worse := api.Status{Warnings: []api.Warning{{App: "web", Severity: api.SeverityCritical},
+		{Subject: "a", Severity: api.SeverityCritical}}}
+	if hasBecomeWorse(api.Warning{App: "api"}, worse) || hasBecomeWorse(api.Warning{Subject: "b"}, worse) {
+		t.Error("a finding about something else holds back the end")
+	}
+}

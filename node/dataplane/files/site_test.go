@@ -79,3 +79,25 @@ func TestSite(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestSiteRedirectsAndFallbacks(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(dir+"/docs", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	writeFiles(t, dir, map[string]string{"docs/index.html": "docs", "about.html": "about"})
+	env := map[string]string{"PM2_SERVE_SPA": "true", "PM2_SERVE_HOMEPAGE": "docs"}
+	s := Site{Root: dir}.With(func(name string) string { return env[name] })
+	if got := fetch(t, &s, "/docs?a=1").Header().Get("Location"); got != "./docs/?a=1" {
+		t.Errorf("got the location %q, want ./docs/?a=1", got)
+	}
+	if w := fetch(t, &s, "/users/7"); w.Body.String() != "docs" || w.Header().Get("Access-Control-Allow-Origin") != "*" {
+		t.Errorf("got %q, %v; want the home page for any origin", w.Body, w.Header())
+	}
+	if w := fetch(t, &s, "/gone.JS"); w.Code != http.StatusNotFound || w.Header().Get("Cache-Control") != "no-store" {
+		t.Errorf("missing script: got %d, %v; want 404 and no-store", w.Code, w.Header())
+	}
+	if has, _ := s.folder.has("/about", s.folder.tree.Look); !has || !s.folder.Is(dir, nil) || s.folder.Is(dir+"/docs", nil) {
+		t.Error("the folder does not know its page or its root")
+	}
+}

@@ -70,3 +70,16 @@ func TestPatternsToWatch(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyNamesBelowTheRootAreIgnored(t *testing.T) {
+	p := New("/.x/app", []string{"/.x/app", "/.x/app/.env", "/node_modules/lib"}, nil)
+	if p.Fit("/.x/app/a.js") || p.Fit("/node_modules/lib/a.js") || !p.Fit("/.x/app/..a") {
+		t.Error("want only names below a root to count")
+	}
+	p = New("/app", []string{"/app/src"}, []string{"gen/a[!0-9]", "x?y/z"})
+	for path, want := range map[string]bool{"gen/ab": true, "gen/a1": false, "x/y/z": false, "node_modules/a": true, ".git/a": true} {
+		if got := p.Fit("/app/src/" + path); got != want {
+			t.Errorf("%s: got %v, want %v", path, got, want)
+		}
+	}
+}

@@ -64,3 +64,24 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Error("no idle app gives way")
 	}
 }
+
+func TestLastStepsAndSumOfApps(t *testing.T) {
+	h, want := New(time.Unix(1_800_000_000, 0)), stats.Requests{Overdue: 2, Time: stats.Phases{Queue: 1, Worker: 2, Client: 3}}
+	for range 2 {
+		h.Advance(always)
+		want.Classes[1]++
+		h.AddRequests("a", &want, 0)
+	}
+	if got := h.Last("a", 5); len(got) != 2 || got[0] != want || got[1].Total() != 1 {
+		t.Errorf("got %+v, want two steps, the first %+v", got, want)
+	}
+	h.AddMemory("a", 2<<20)
+	h.AddMemory("a", 1<<20)
+	h.AddMemory("b", 1<<20)
+	if got := h.Read(api.HistoryQuery{Step: time.Minute}); got[0].Memory != 3<<20 {
+		t.Errorf("got %+v, want the sum of the peaks", got)
+	}
+	if h.Advance(func(string) bool { return false }); h.places != 0 {
+		t.Error("a deleted app keeps its place")
+	}
+}

@@ -69,3 +69,22 @@ func TestLedgerWithoutOpeningsIsCompletedFromTheHistory(t *testing.T) {
 	table, _, _ = l.follow()
 	expectAnswered(t, "when the scripts are open to all", table)
 }
+
+func TestEncloses(t *testing.T) {
+	for pair, want := range map[[2]string]bool{
+		{"/a/", "/a/b"}: true, {"/a", "=/a"}: true, {"/a*", "/ab"}: true, {"/a", "/ab"}: false, {"/a/b", "/a"}: false, {"/", "/a"}: true,
+	} {
+		if got := encloses(pair[0], pair[1]); got != want {
+			t.Errorf("%q: got %v, want %v", pair, got, want)
+		}
+	}
+}
+
+func TestRemovedGuardsAndFoldersAreGivenUp(t *testing.T) {
+	var former spec.App
+	former.Web.ClientCA, former.Web.Root, former.Web.Rules.Deny = "ca", spec.InRelease+"/dist", []string{spec.Anybody}
+	got := listGivenUp(describeRelease(former), describeRelease(spec.App{}))
+	if want := []string{"client_ca", "deny", "root dist"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

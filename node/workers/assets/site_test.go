@@ -205,3 +205,28 @@ func TestReleaseKeepsFilesThatItSharesWithOneThatMayBeDropped(t *testing.T) {
 		t.Error("the first release has lost the shared script")
 	}
 }
+
+func TestAppCreatedAgainInheritsNoAssets(t *testing.T) {
+	l := newTimeline()
+	for range 2 {
+		l.propose(false)
+		l.follow()
+	}
+	before := l.ledger
+	l.view.app.Created++
+	l.follow()
+	if got := mergeLedger(l.ledger, before, l.now, l.now).Releases; len(got) != 1 {
+		t.Errorf("got %+v, want only the present release", got)
+	}
+}
+
+func TestCachingOfAssets(t *testing.T) {
+	k := &Keeper{}
+	k.tables.Store("web", &table{serving: []*manifest{{files: []assetFile{{url: "/new", immutable: true}}}},
+		former: []*manifest{{files: []assetFile{{url: "/new", immutable: true}, {url: "/old", immutable: true}, {url: "/plain"}}}}})
+	for path, want := range map[string]string{"/new": "max-age=60", "/old": "max-age=31536000, immutable", "/plain": ""} {
+		if got, err := k.Open(t.Context(), "web", path); err != nil || got.Caching != want {
+			t.Errorf("%s: got %q, %v; want %q", path, got.Caching, err, want)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -169,5 +170,42 @@ func TestDamagedChunk(t *testing.T) {
 	}
 	if lacking, err := d.missing(t.Context(), api.Request{}, all); err != nil || !slices.Equal(lacking.Names, all.Names[:1]) {
 		t.Errorf("lacking are %v of %v, %v", lacking.Names, all.Names, err)
+	}
+}
+
+func TestPathsOfADeployedApp(t *testing.T) {
+	d, app := opened(t), deployed(spec.Bundle{Name: strings.Repeat("a", 64), Project: "shop"})
+	app.Dir, app.Command = spec.InRelease+"/apps/api", []string{spec.InShared + "/run"}
+	if got, _ := d.Prepared(app); got.Command[0] != d.shared(app)+"/run" || d.Files(app).AppDir != "apps/api" {
+		t.Errorf("got the command %q and the files %+v", got.Command, d.Files(app))
+	}
+	grouped := app.Clone()
+	if grouped.Process.Group = "www"; d.folder(grouped) == d.folder(app) {
+		t.Error("apps of different groups share a folder")
+	}
+	if got := formerName("old", "api", "api2/db"); got != "api2/db" {
+		t.Errorf("got %q for a path beside the app, want it unchanged", got)
+	}
+	if got := d.handOvers.filesOfWorker(supervisor.Spec{Dir: d.folder(app) + "/apps/api"}); got.AppDir != "apps/api" {
+		t.Errorf("got %+v for a worker in apps/api", got)
+	}
+}
+
+func TestLostFilesBesideSharedPaths(t *testing.T) {
+	d := withoutMirror(t)
+	r := unpacked(t, d, nil)
+	for _, name := range []string{"app.db", "app.db-wal", "uploads/1", "uploads2/1"} {
+		write(t, r.path(name), "x")
+	}
+	if got := d.lost(r.worker.Account.Files, []string{"app.db", "uploads"}); !slices.Equal(got, []string{"uploads2/"}) {
+		t.Errorf("got %q, want only uploads2/", got)
+	}
+}
+
+func TestSourcesAreNeeded(t *testing.T) {
+	d := opened(t)
+	d.o.Sources = func() []bundle.Name { return []bundle.Name{{1}} }
+	if _, got := d.needed(&spec.Cluster{}); !slices.Equal(got, d.o.Sources()) {
+		t.Errorf("got %v, want the sources of the last build", got)
 	}
 }
