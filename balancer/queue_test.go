@@ -297,3 +297,12 @@ func TestWaitForFaster(t *testing.T) {
 	x.Done(DoneInfo{Now: r.n})
 	r.must(PickInfo{Waiter: line[1]}, "w1")
 }
+
+func TestRecentLossesEndAfterAQuietMinute(t *testing.T) {
+	var w Waits
+	for _, tt := range [][2]int{{0, 1}, {50, 2}, {110, 3}, {171, 1}} {
+		if w.lost(start.Add(time.Duration(tt[0]) * time.Second)); w.Lately != uint64(tt[1]) {
+			t.Errorf("at second %d: got %d, want %d", tt[0], w.Lately, tt[1])
+		}
+	}
+}

@@ -51,3 +51,30 @@ func BenchmarkCount(b *testing.B) {
 		c.CountServed()
 	}
 }
+
+func TestCounterKeepsEachKindApart(t *testing.T) {
+	var c Counter
+	c.Count(499, time.Second, 2*time.Second, 3*time.Second)
+	c.CountOverdue()
+	c.TakeRecent()
+	c.CountRefused(503)
+	c.CountServed()
+	c.CountCause("full")
+	report := Requests{Classes: [5]uint64{1: 2}, Durations: Histogram{2}, Time: Phases{Worker: 1}, Overdue: 1}
+	c.AddReport(&report)
+	got := c.Totals()
+	c.CountCause("full")
+	if got.Classes != [5]uint64{0, 2, 0, 1, 1} || got.Failed() != 1 || got.Served != 3 || got.Overdue != 2 || got.Causes["full"] != 1 {
+		t.Errorf("got %+v", got)
+	}
+	if m := got.Mean(); int(m.Queue*30+.5) != 10 || int(m.Worker*30+.5) != 30 || int(m.Client*30+.5) != 30 {
+		t.Errorf("got the mean %+v, want a third of 1, 3 and 3 seconds", m)
+	}
+	known := got.Known()
+	if got.Durations[BucketOf(6*time.Second)] != 1 || known.CountFrom(BucketOf(OverdueTime)+1) != 2 || known[0] != 2 {
+		t.Errorf("got the durations %v, known %v", got.Durations, known)
+	}
+	if !report.IsPlausible() || got.IsPlausible() {
+		t.Error("a worker's report may hold the worker's time, and no other")
+	}
+}

@@ -274,3 +274,26 @@ func TestDirect(t *testing.T) {
 		t.Error("-direct perhaps")
 	}
 }
+
+func TestStrongerSourceOfATokenWins(t *testing.T) {
+	file := write(t, "m.yaml", "token_file: /from/file\n")
+	for flag, want := range map[string][2]string{"-config=" + file: {"new", ""}, "-token-file=/t": {"", "/t"}} {
+		s, _, err := Load([]string{"-node=a", flag}, []string{home, "MESHNODE_TOKEN=old", "MESHNODE_TOKEN=new\n"})
+		if got := [2]string{s.Token, s.TokenFile}; err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", flag, got, err, want)
+		}
+	}
+	if _, _, err := Load([]string{"-node=a"}, []string{home, "MESHNODE_TOKEN=t", "MESHNODE_TOKEN_FILE=/t"}); err == nil {
+		t.Error("two equally strong sources were accepted")
+	}
+}
+
+func TestLastFlagCountsAndPathsAreAbsolute(t *testing.T) {
+	s, _, err := Load([]string{"-node=x", "-node=a", "-data-dir=d", "-key-file=k", "-token-file=t", "-weight=0.5", "-temporary",
+		"-no-workers", "-no-workers=off", "-no-preload", "-config=/none", "-config=" + write(t, "m.yaml", "zone: z")},
+		[]string{home, "MESHNODE_CONFIG=/none"})
+	if err != nil || s.Node != "a" || s.Zone != "z" || s.Weight != 0.5 || !s.Temporary || s.NoWorkers || !s.NoPreload ||
+		!filepath.IsAbs(s.DataDir) || !filepath.IsAbs(s.KeyFile) || !filepath.IsAbs(s.TokenFile) {
+		t.Errorf("got %+v, %v", s, err)
+	}
+}

@@ -177,3 +177,44 @@ func TestLookingUpProjectsAndReleases(t *testing.T) {
 	_, locked := c.Deploying("a")
 	equal(t, "a finished app that cannot go back is locked", locked, false)
 }
+
+func TestWhatADeploymentHolds(t *testing.T) {
+	old := &App{Dir: "/a"}
+	equal(t, "makes a release", []bool{
+		Item{Want: old}.MakesRelease(), Item{Want: old, Before: old, Renew: true}.MakesRelease(),
+		Item{Want: &App{Dir: "/b"}, Before: old}.MakesRelease(), Item{Want: &App{Dir: "/a", Workers: 2}, Before: old}.MakesRelease(),
+	}, []bool{true, true, true, false})
+	c := &Cluster{Deployments: []Deployment{{ID: 1, Project: "p", State: Done}, {ID: 2, State: Running},
+		{ID: 3, Project: "p", State: Running, Items: []Item{{App: "a", Condition: Broken}}}}}
+	for project, want := range map[string]uint64{"p": 3, "": 0, "q": 0} {
+		d, _ := c.DeployingProject(project)
+		equal(t, "deployment of "+project, d.ID, want)
+	}
+	equal(t, "goes back although nothing served", c.Deployments[2].Atomic(), false)
+	equal(t, "runs", []bool{RoleStep.Runs(), RoleUntriedStep.Runs(), RoleIdleStep.Runs()}, []bool{true, true, false})
+	equal(t, "a share makes a canary", Rollout{Stable: 1, Share: 5}.HasCanary(), true)
+}
+
+func TestNamesThatOnlyBeginAlike(t *testing.T) {
+	for host, want := range map[string]bool{"x.a.test": true, "y.x.a.test": true, "a.test": false, "xa.test": false} {
+		equal(t, host, []bool{HostCovers("*.a.test", host), HostCovers("a.test", host)}, []bool{want, host == "a.test"})
+	}
+	equal(t, "wildcard", Wildcard("y.x.a.test"), "*.x.a.test")
+	old := Bundle{Name: "n", Project: "p", SharedPaths: []string{"data", "up2"}}
+	equal(t, "shared", old.Sharing(Bundle{Project: "p", SharedPaths: []string{"data2", "up"}}).SharedPaths,
+		[]string{"data", "up2", "data2", "up"})
+	old.Sharing(Bundle{Project: "p", SharedPaths: []string{"data/x"}})
+	equal(t, "the former release", old.SharedPaths, []string{"data", "up2"})
+	for to, want := range map[string]bool{"/blog2/*": false, "/blog/new": true, "/blog?x": true, "https://A.test:1/blog": true} {
+		equal(t, "loop to "+to, Web{Hosts: []string{"a.test"}}.loops(Redirect{From: "/blog/*", To: to}), want)
+	}
+}
+
+func TestPasswordOfAFileServerBecomesSecret(t *testing.T) {
+	plain := App{Env: map[string]string{BasicAuthPassword: "p"}}
+	got := MovePasswordToSecrets(plain)
+	equal(t, "env, secret, original", []string{got.Env[BasicAuthPassword], got.Secrets()[BasicAuthPassword], plain.Env[BasicAuthPassword]},
+		[]string{"", "p", "p"})
+	got.Env[BasicAuthPassword] = "other"
+	equal(t, "the secret wins", MovePasswordToSecrets(got).Variable(BasicAuthPassword), "p")
+}

@@ -34,3 +34,32 @@ func TestOnlyRollouts(t *testing.T) {
 		t.Error("a setting counts as a rollout")
 	}
 }
+
+func TestRecordedChangesAreComplete(t *testing.T) {
+	all := []*Cluster{{}}
+	change := func(rollout Rollout, names ...string) *Cluster {
+		before := all[len(all)-1]
+		next := &Cluster{Index: before.Index + 1, Apps: before.Apps}
+		for _, name := range names {
+			next.Apps = next.Apps.With(name, App{Standing: Standing{Modified: next.Index, Rollout: rollout}})
+		}
+		next.RecordAny(before)
+		all = append(all, next)
+		for _, old := range all {
+			equal(t, "changed apps", slices.Sorted(slices.Values(next.ChangedApps(old))), next.compareApps(old))
+		}
+		return next
+	}
+	change(Rollout{}, "a")
+	change(Rollout{}, "b", "c")
+	for range maxRecent + 1 {
+		change(Rollout{}, "b")
+	}
+	for _, tt := range []struct {
+		rollout Rollout
+		want    bool
+	}{{Rollout{Stable: 1}, true}, {Rollout{Stable: 1, Hold: 1}, false}, {Rollout{}, false}} {
+		before := all[len(all)-1]
+		equal(t, "in the middle of a rollout", change(tt.rollout, "a").MidRollout(before), tt.want)
+	}
+}

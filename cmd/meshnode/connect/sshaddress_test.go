@@ -27,3 +27,20 @@ func TestSSHAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedLoginIsExplained(t *testing.T) {
+	for _, tt := range []struct {
+		code       int
+		said, want string
+	}{
+		{127, "sh: meshnode: not found\n", "meshnode is not in the PATH"}, {3, "", "ssh has ended with exit code 3"},
+		{2, `meshnode: there is no verb "ssh-relay"`, "it runs an older version"}, {1, "hello\nmeshnode: a\nb\n", "a; b"},
+		{255, strings.Repeat("banner\n", 1000) + "meshnode: a\r\nssh: refused.\r\n", "refused"},
+	} {
+		var m loginMessages
+		_, _ = m.Write([]byte(tt.said))
+		if got := m.explain(tt.code).Error(); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("exit code %d: got %q, want %q", tt.code, got, tt.want)
+		}
+	}
+}

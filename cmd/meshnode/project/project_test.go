@@ -80,3 +80,67 @@ func TestScriptBesideTheFolder(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldersAreComparedByWholeNames(t *testing.T) {
+	for _, tt := range []struct {
+		a, b, common string
+		related      bool
+	}{
+		{"/s/app", "/s/app", "/s/app", true}, {"/s/app", "/s/app/x", "/s/app", true}, {"/s/app/x/y", "/s/app", "/s/app", true},
+		{"/s/app", "/s/app2", "/s", false}, {"/s/app2", "/s/app", "/s", false}, {"/a/b", "/c", "/", false},
+	} {
+		if common, related := CommonFolder([]string{tt.a, tt.b}), Related(tt.a, tt.b); common != tt.common || related != tt.related {
+			t.Errorf("%+v: got %s, %v", tt, common, related)
+		}
+		apps, have := []spec.App{{Name: "a", Dir: tt.a}, {Name: "new", Dir: "/n"}}, map[string]spec.App{"a": {Dir: tt.b}}
+		for _, guessed := range []bool{true, false} {
+			names, refused := map[string]bool{"a": guessed, "new": true}, guessed && !tt.related
+			for _, err := range []error{RefuseElsewhere(apps, have, names), RefuseOthers(t.Context(), nil, names, have, tt.a)} {
+				if (err != nil) != refused {
+					t.Errorf("%+v, name guessed %v: got %v", tt, guessed, err)
+				}
+			}
+		}
+	}
+}
+
+func TestFolderOfAnAppMustBeDeployed(t *testing.T) {
+	root := folderWith(t, "app/a.js", "app2/a.js") + "/app"
+	for dir, want := range map[string][2]bool{root: {}, root + "2": {true, true}, root + "/dist": {true, false}} {
+		for i, onServer := range []bool{false, true} {
+			if err := (Project{Root: root, OnServer: onServer, Apps: []spec.App{{Dir: dir}}}).Check(); (err != nil) != want[i] {
+				t.Errorf("%s, built on a server %v: got %v", dir, onServer, err)
+			}
+		}
+	}
+	for word, want := range map[string]bool{root + "/a.js": true, root + "/b.js": false, root + "2/b.js": true} {
+		if got := RunsIn(spec.App{Command: []string{"node", word}}, root); got != want {
+			t.Errorf("RunsIn with %s: got %v, want %v", word, got, want)
+		}
+	}
+}
+
+func TestDefaultNames(t *testing.T) {
+	db, step, job := spec.App{Name: "db", Dir: "/"}, spec.App{Name: "step"}, spec.App{Name: "job"}
+	db.Service.Connect, step.Restart.Off, job.Restart = "h:1", true, spec.Restart{Off: true, Cron: "@daily"}
+	for want, apps := range map[string][]spec.App{"web": {db, step, job, {Name: "web"}, {Name: "x"}}, "step": {db, step, job}, "db": {db}} {
+		if got := (Project{Apps: apps}).Name(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	for script, want := range map[string]string{"src/api.v2.js": "api.v2", " ./run.sh -x a/b ": "run.sh", "npm start": "npm", "": ""} {
+		if got := ScriptName(script); got != want {
+			t.Errorf("%q: got %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestNearestLockFileCounts(t *testing.T) {
+	top := folderWith(t, "pnpm-workspace.yaml", "pnpm-lock.yaml", "a/yarn.lock", "a/node_modules/x", "b/x", "c/npm-shrinkwrap.json")
+	for dir, want := range map[string]string{"/a": top + "/a", "/b": top, "/c": top + "/c"} {
+		p := Project{Root: top + dir, Apps: []spec.App{{Dir: top + dir + "/src"}}}
+		if got := p.FindLockFolders(); p.InstallRoot() != want || !slices.Equal(got, []string{want}) || p.HasModules() != (dir == "/a") {
+			t.Errorf("%s: got %s, %q, modules %v; want %s", dir, p.InstallRoot(), got, p.HasModules(), want)
+		}
+	}
+}

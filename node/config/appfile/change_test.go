@@ -143,3 +143,31 @@ func TestRedirectsAsLines(t *testing.T) {
 		}
 	}
 }
+
+func TestWithinComparesWholeNames(t *testing.T) {
+	for path, want := range map[string]bool{"/s/a": true, "/s/a/b": true, "/s/a/..b": true, "/s/ab": false, "/s": false, "b": false} {
+		if got := Within("/s/a", path); got != want {
+			t.Errorf("%s: got %v, want %v", path, got, want)
+		}
+	}
+}
+
+func TestChangeWorksOutDerivedOptionsAnew(t *testing.T) {
+	for _, tt := range []struct {
+		total, workers int
+		fork           bool
+		drain          float64
+		want           string
+	}{
+		{1, 2, false, 5, `"" 5`}, {0, 1, true, 5, `"" 0`}, {0, 1, true, 7, `"" 7`}, {0, 1, false, 5, `"stop-first" 5`},
+		{2, 2, true, 7, `"stop-first" 7`},
+	} {
+		app := runningApp()
+		app.Order, app.Stopped, app.Release, app.Timeouts.Drain = spec.OrderStopFirst, true, 3, tt.drain
+		app.Placement.Total, app.Workers, app.Process.Fork = tt.total, tt.workers, tt.fork
+		app = settled(app)
+		if got := fmt.Sprintf("%q %v", app.Order, app.Timeouts.Drain); got != tt.want || app.Stopped || app.Release != 0 {
+			t.Errorf("%+v: got %s, stopped %v, release %d", tt, got, app.Stopped, app.Release)
+		}
+	}
+}

@@ -50,3 +50,21 @@ func TestStageNamesFitIntoHostNames(t *testing.T) {
 		}
 	}
 }
+
+func TestStageKeepsWhatTheAppHasChosen(t *testing.T) {
+	site := spec.App{Name: "shop-qa", Command: []string{"node", "a.js"}, Listen: []string{":3000"}, Env: map[string]string{"PORT": "1"}}
+	site.Web.Hosts, site.Clients.ProxyProtocol = []string{"a.test", "www.a.test"}, []string{":3000", spec.AllAddresses}
+	site.Web.Redirects = []spec.Redirect{{From: "www.a.test/*", To: "https://a.test.org/*"}}
+	got, err := Staged(site, site, "qa")
+	if err != nil || got.Name != "shop-qa" || got.Namespace != "" || got.Env["PORT"] != "1" ||
+		!slices.Equal(got.Clients.ProxyProtocol, []string{spec.AllAddresses}) {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+	if want := (spec.Redirect{From: "qa.www.a.test/*", To: "https://a.test.org/*"}); got.Web.Redirects[0] != want {
+		t.Errorf("got %v, want %v", got.Web.Redirects[0], want)
+	}
+	site.Web = spec.Web{}
+	if got, err := Staged(site, spec.App{Listen: []string{":3001"}}, "qa"); err != nil || !slices.Equal(got.Listen, site.Listen) {
+		t.Errorf("with a port of its own: got %v, %v", got.Listen, err)
+	}
+}
