@@ -69,6 +69,11 @@ func (n *Node) Restart() {
 	}
 }
 
+// cleanEnviron leaves out the developer's own settings. MESHNODE_ADDR would send a test's commands to a real cluster.
+func cleanEnviron() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MESHNODE_") })
+}
+
 func (n *Node) launch() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -81,7 +86,7 @@ func (n *Node) launch() error {
 		program = Binary(n.lab.t)
 	}
 	c := n.Command(program, args...)
-	c.Env = append(append(os.Environ(), "MESHNODE_KEY="+n.lab.Key), n.Env...)
+	c.Env = append(append(cleanEnviron(), "MESHNODE_KEY="+n.lab.Key), n.Env...)
 	w := &locked{mu: &n.mu, b: n.out}
 	c.Stdout, c.Stderr = w, w
 	c.WaitDelay = time.Second
@@ -201,7 +206,7 @@ func (n *Node) RunIn(dir, program string, args ...string) Result {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c := exec.CommandContext(ctx, program, args...)
-	c.Env = append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir)
+	c.Env = append(cleanEnviron(), "MESHNODE_DATA_DIR="+n.Dir)
 	var out, errs bytes.Buffer
 	c.Stdout, c.Stderr = &out, &errs
 	c.Dir = dir

@@ -1,7 +1,6 @@
 package smoke
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -41,7 +40,7 @@ func wantText(t *testing.T, what, got string, want ...string) {
 func awaitOutput(t *testing.T, n *lab.Node, text string, times int, command ...string) {
 	t.Helper()
 	lab.Eventually(t, patience, func() error {
-		if r := n.Run(command[0], command[1:]...); strings.Count(r.Out, text) != times {
+		if r := n.Run(command[0], command[1:]...); r.Code != 0 || strings.Count(r.Out, text) != times {
 			return fmt.Errorf("%v does not print %q %d times:\n%s%s", command, text, times, r.Out, r.Err)
 		}
 		return nil
@@ -66,14 +65,22 @@ func awaitWorkers(t *testing.T, n *lab.Node, app string, count int, ok func(api.
 
 func anyWorker(api.WorkerStatus) bool { return true }
 
-func awaitWarning(t *testing.T, n *lab.Node, code string) {
+// awaitStatus asks again and again, because a status leaves out a server that is slow to answer.
+func awaitStatus(t *testing.T, n *lab.Node, what string, ok func(api.Status) bool) (status api.Status) {
 	t.Helper()
-	lab.Eventually(t, patience, func() error {
-		status, err := n.Status()
-		if err == nil && !slices.ContainsFunc(status.Warnings, func(w api.Warning) bool { return w.Code == code }) {
-			err = fmt.Errorf("no warning %s among %+v", code, status.Warnings)
+	lab.Eventually(t, patience, func() (err error) {
+		if status, err = n.Status(); err == nil && !ok(status) {
+			err = fmt.Errorf("want %s: %+v", what, status)
 		}
 		return err
+	})
+	return status
+}
+
+func awaitWarning(t *testing.T, n *lab.Node, code string) {
+	t.Helper()
+	awaitStatus(t, n, "the warning "+code, func(status api.Status) bool {
+		return slices.ContainsFunc(status.Warnings, func(w api.Warning) bool { return w.Code == code })
 	})
 }
 
@@ -150,14 +157,10 @@ func (s *shop) showHistory(t *testing.T) {
 func (s *shop) scale(t *testing.T) {
 	before := s.pids(t)
 	s.nodes[2].Must("scale", "shop", "+1")
-	var status api.Status
-	if err := json.Unmarshal([]byte(s.nodes[2].Must("status", "-json").Out), &status); err != nil {
-		t.Fatal(err)
-	}
 	want := 2 * len(s.nodes)
-	if !slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool { return a.App == "shop" && a.Workers == want && a.Ready == want }) {
-		t.Errorf("want %d ready workers of shop: %+v", want, status.Apps)
-	}
+	awaitStatus(t, s.nodes[2], "twice the workers", func(status api.Status) bool {
+		return slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool { return a.App == "shop" && a.Workers == want && a.Ready == want })
+	})
 	s.underLoad(t, func() { s.nodes[2].Must("scale", "shop", "1") })
 	awaitWorkers(t, s.nodes[0], "shop", len(s.nodes), func(w api.WorkerStatus) bool { return before[w.PID] })
 }
@@ -179,8 +182,8 @@ func (s *shop) upgradeNode(t *testing.T) {
 	s.underLoad(t, func() { n.Must("upgrade", lab.Binary(t)) })
 	awaitWorkers(t, n, "shop", len(s.nodes), func(w api.WorkerStatus) bool { return before[w.PID] })
 	lab.Eventually(t, patience, func() error {
-		if n.Inner() == process {
-			return fmt.Errorf("process %d is still the node", process)
+		if now := n.Inner(); now == 0 || now == process {
+			return fmt.Errorf("the node was process %d, and is %d", process, now)
 		}
 		return nil
 	})
@@ -216,14 +219,15 @@ func (s *shop) rollBack(t *testing.T) {
 }
 
 func (s *shop) loseLeader(t *testing.T) {
-	status, err := s.nodes[0].Status()
-	if err != nil || status.Leader == "" {
-		t.Fatalf("no leader: %v", err)
-	}
-	lost := s.node(status.Leader)
+	lost := s.node(awaitStatus(t, s.nodes[0], "a leader", func(status api.Status) bool { return status.Leader != "" }).Leader)
 	lost.Kill()
 	s.nodes = slices.DeleteFunc(s.nodes, func(n *lab.Node) bool { return n == lost })
-	awaitWarning(t, s.nodes[0], "server_failed")
+	for _, n := range s.nodes {
+		awaitWarning(t, n, "server_failed")
+		awaitStatus(t, n, "a new leader", func(status api.Status) bool {
+			return status.Quorum && status.Leader != "" && status.Leader != lost.Name
+		})
+	}
 	s.expectVersion(t, "two")
 	s.nodes[0].Must("stop", "mailer")
 	s.nodes[1].Must("force-leave", "-yes", lost.Name)

@@ -151,12 +151,8 @@ func (s *shop) underLoad(t *testing.T, change func()) {
 
 func (s *shop) pids(t *testing.T) map[int]bool {
 	t.Helper()
-	workers, err := s.nodes[0].Workers()
-	if err != nil {
-		t.Fatal(err)
-	}
 	pids := make(map[int]bool)
-	for _, w := range workers {
+	for _, w := range awaitWorkers(t, s.nodes[0], "shop", len(s.nodes), anyWorker) {
 		pids[w.PID] = true
 	}
 	return pids
