@@ -41,12 +41,12 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 		fds = append(fds, pipe[0])
 		closeFDs(pipe[1:])
 	}
-	s.sup.adopt(keeper.Kept{Meta: meta, FDs: fds, PID: os.Getpid(), Reaped: true}, r)
+	s.sup.adopt(keeper.Kept{Meta: meta, FDs: fds, PID: 1 << 30, Reaped: true}, r)
 	sl := s.sup.slot("a", 3)
 	defer sl.logs.Close()
 	p := sl.processes[r.ID]
 	p.finish()
-	want := Worker{ID: r.ID, App: "a", Slot: 3, Release: 4, Mode: ModePort, Serves: true, PID: os.Getpid(), Addr: r.Addr, Header: 2,
+	want := Worker{ID: r.ID, App: "a", Slot: 3, Release: 4, Mode: ModePort, Serves: true, PID: 1 << 30, Addr: r.Addr, Header: 2,
 		Uncaught: []string{":80"}, Checks: &Checks{}, Adopted: true, Reports: true}
 	if !reflect.DeepEqual(p.Worker, want) {
 		t.Errorf("got worker %+v, want %+v", p.Worker, want)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -180,9 +181,14 @@ func TestTerminalHasItsSizeAndHangsUp(t *testing.T) {
 	defer cancel()
 	p := process{command: []string{"sh", "-c", "stty size; exec sleep 600"}, dir: t.TempDir(), env: os.Environ(),
 		mark: newRunner(t).newMark(), terminal: &api.WindowSize{Columns: 91, Rows: 37}}
+	want := 128 + int(syscall.SIGHUP)
+	probe := process{command: []string{"sh", "-c", "kill -HUP $$"}, dir: p.dir, env: p.env, mark: newRunner(t).newMark()}
+	if code, _ := probe.run(ctx, api.Stdio{Out: io.Discard, Err: io.Discard}); code == 0 {
+		want = 128 + int(syscall.SIGKILL) // under nohup, children ignore the hangup
+	}
 	out := &lineWaiter{done: cancel}
 	code, err := p.run(ctx, api.Stdio{Out: out})
-	if want := 128 + int(syscall.SIGHUP); code != want || !errors.Is(err, context.Canceled) || string(out.text) != "37 91\r\n" {
+	if code != want || !errors.Is(err, context.Canceled) || string(out.text) != "37 91\r\n" {
 		t.Errorf("got %d, %v, %q; want %d after 37 91", code, err, out.text, want)
 	}
 }
