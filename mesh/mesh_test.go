@@ -328,6 +328,9 @@ func TestAddressChange(t *testing.T) {
 }
 
 func TestPartitionHeals(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 		peers := w.cluster(5)
@@ -364,6 +367,9 @@ func TestGoneMembersAreForgotten(t *testing.T) {
 }
 
 func TestNoFalseDeathUnderLoss(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Loss: 0.05, Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond, Seed: 1})
 		peers := w.cluster(6)

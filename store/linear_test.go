@@ -25,6 +25,9 @@ const histories = "MESHNODE_HISTORIES"
 // TestLinearizable has clients read and change a few apps through all servers, by compare-and-set, while servers are killed, cut off in both
 // directions or one, and brought back, and checks that what they saw could have happened one after the other.
 func TestLinearizable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	n := 6
 	if v, err := strconv.Atoi(os.Getenv(histories)); err == nil {
 		n = v

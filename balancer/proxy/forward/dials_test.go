@@ -58,6 +58,9 @@ func queueClients(clients int, peers []string, firstUp time.Duration) (dialed in
 }
 
 func TestWaitingForADial(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	const rate = maxDials * 10 // a second
 	one, two := []string{"a"}, []string{"a", "b"}
 	for _, c := range []struct {

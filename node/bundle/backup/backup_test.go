@@ -135,6 +135,9 @@ for path in sys.argv[1:]:
     print(*db.execute("pragma integrity_check").fetchone(), *db.execute("select sum(amount) from accounts").fetchone())`
 
 func TestDatabaseInUseIsSavedWhole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3 for SQLite")
 	}

@@ -9,6 +9,9 @@ import (
 
 // Launchers that start the app as another process, as people use them. Those that are not installed are skipped.
 func TestNodeLaunchers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	nodePath(t)
 	apps, err := filepath.Abs("../../../e2e/apps")
 	if err != nil {

@@ -46,6 +46,9 @@ func (s *simulation) endStep() (slow bool) {
 
 // A day has a quiet night, visitors that come in bursts, deploys with cold workers, jobs that export, and clients that poll.
 func TestADayOfMixedLoadIsNotSlow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
 	const hour = 720
 	for seed := range uint64(12) {
 		s, peak := newSimulation(seed), []float64{0.5, 3, 20, 100}[seed%4]
