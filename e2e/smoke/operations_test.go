@@ -159,7 +159,9 @@ func (s *shop) scale(t *testing.T) {
 	s.nodes[2].Must("scale", "shop", "+1")
 	want := 2 * len(s.nodes)
 	awaitStatus(t, s.nodes[2], "twice the workers", func(status api.Status) bool {
-		return slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool { return a.App == "shop" && a.Workers == want && a.Ready == want })
+		return slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool {
+			return a.App == "shop" && a.Workers == want && a.Ready == want
+		})
 	})
 	s.underLoad(t, func() { s.nodes[2].Must("scale", "shop", "1") })
 	awaitWorkers(t, s.nodes[0], "shop", len(s.nodes), func(w api.WorkerStatus) bool { return before[w.PID] })

@@ -20,7 +20,8 @@ func TestTextsForPeople(t *testing.T) {
 func TestTableFitsTheScreen(t *testing.T) {
 	const whole = "app          N  zone\nabcdefghij  12  z\n"
 	for width, want := range map[int]string{
-		0: whole, 20: whole, 19: "app          N\nabcdefghij  12\n", 13: "app         N\nabcd…ghij  12\n", 1: "app        N\nabcd…hij  12\n",
+		0: whole, 20: whole, 19: "app          N\nabcdefghij  12\n", 13: "app         N\nabcd…ghij  12\n",
+		1: "app        N\nabcd…hij  12\n",
 	} {
 		table := NewTable("app", ">N", "zone")
 		table.Row("abcdefghij", "12", "z")
