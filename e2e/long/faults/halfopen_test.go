@@ -33,7 +33,7 @@ type ear struct {
 	addr    string
 	half    int // half-open clients that are held (count)
 	honest  ask
-	relayed bool // each half-open client waits for a stream to a peer
+	relayed bool // some or all half-open clients wait for a stream to a peer
 }
 
 // ask is one honest request on a connection of its own.
@@ -225,7 +225,7 @@ func TestHalfOpenClients(t *testing.T) {
 	sock := filepath.Join(n.Dir, "meshnode.sock")
 	direct, relayed := ask{"tcp", n.IP + ":3000", get}, ask{"tcp", door.IP + ":3000", get}
 	for _, e := range []ear{
-		{"an app's port", n, "tcp", n.IP + ":3000", 10000, direct, false},
+		{"an app's port", n, "tcp", n.IP + ":3000", 10000, direct, true},
 		{"an app's port, relayed", door, "tcp", door.IP + ":3000", 7000, relayed, true}, // two descriptors each, of 20,000
 		{"the peer port", n, "tcp", n.IP + ":7946", 10000, relayed, false},
 		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health}, false},
@@ -257,11 +257,14 @@ func manyAddresses(t *testing.T, l *lab.Lab) []netip.Addr {
 	return hosts
 }
 
-// awaitRelayQueue returns when all half-open clients have a stream to a peer. How long that takes depends on the machine's speed. A client
-// without a whole HTTP head waits behind them, and Node.js answers this one at once with 400.
-func awaitRelayQueue(t *testing.T, l *lab.Lab, e ear) {
+// awaitRelayQueues returns when the half-open clients that go to a peer have their streams. How long that takes depends on the machine's
+// speed. A client without a whole HTTP head waits behind them, and Node.js answers it at once with 400. Of twenty, each server gets some.
+func awaitRelayQueues(t *testing.T, l *lab.Lab, e ear) {
 	last := ask{e.network, e.addr, "no request\n"}
-	lab.Eventually(t, 30*time.Second, func() error { return last.once(l) })
+	lab.Eventually(t, 30*time.Second, func() error {
+		_, failed := last.times(l, 200*time.Millisecond)
+		return errors.Join(failed...)
+	})
 }
 
 // awaitClosed returns when a server has closed the sockets of the half-open clients.
@@ -302,7 +305,7 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 		})
 		k, end := besiege(l, e, hosts)
 		if e.relayed {
-			awaitRelayQueue(t, l, e)
+			awaitRelayQueues(t, l, e)
 		}
 		close(come)
 		opened = max(opened, k)
@@ -338,7 +341,7 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 		e.name, opened, len(hosts), len(failed), len(quiet)+len(arriving)+len(hostile)+len(failed), b.Seconds()*1e3, a.Seconds()*1e3, p99(arriving).Seconds()*1e3, most.Files-idle.Files, (most.RSS-idle.RSS)>>20)
 	result := fmt.Sprintf("%s: %.0f ms (quiet %.0f)", e.name, b.Seconds()*1e3, a.Seconds()*1e3)
 	if e.relayed {
-		result += fmt.Sprintf(", %.0f ms while they arrive", p99(arriving).Seconds()*1e3)
+		result += fmt.Sprintf(", %.0f on arrival", p99(arriving).Seconds()*1e3)
 	}
 	suite.Measured(t, 60, "%s", result)
 }
