@@ -112,7 +112,8 @@ func TestLastDescriptorsAreSpared(t *testing.T) {
 func TestNoDescriptorAtAll(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
-	to := unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: int(netip.MustParseAddrPort(n.addr).Port())}
+	addr := netip.MustParseAddrPort(n.addr)
+	to := unix.SockaddrInet4{Addr: addr.Addr().As4(), Port: int(addr.Port())}
 	for try := 0; ; try++ {
 		client, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
