@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"runtime"
@@ -300,6 +301,12 @@ func testWorkersThatTakeNothing(t *testing.T, at arrangement) {
 
 func TestWorkerThatCrashesAsItStartsIsNotBusy(t *testing.T) {
 	s := local.edged(t, Edge{})
+	ln, err := net.Listen("tcp", "127.0.0.78:0") // no other test listens on this address
+	if err != nil {
+		t.Fatal(err)
+	}
+	closed := ln.Addr().(*net.TCPAddr).AddrPort()
+	ln.Close() // before the worker is ready, or the request could reach its backlog
 	s.wg.Go(func() {
 		picker := s.bal.Picker("shop")
 		// A request looks for a worker twice before it waits.
@@ -308,7 +315,10 @@ func TestWorkerThatCrashesAsItStartsIsNotBusy(t *testing.T) {
 				break
 			}
 		}
-		s.door("w").Close()
+		s.mu.Lock()
+		s.workers["w"] = closed
+		s.mu.Unlock()
+		s.ready()
 	})
 	resp, body := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
 	if resp.StatusCode != 503 || !strings.Contains(body, textNoWorker) {

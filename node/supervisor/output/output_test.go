@@ -244,15 +244,13 @@ func TestSlowDiskDropsLines(t *testing.T) {
 	for range 60 { // 76 MB: the worker is not held up
 		p.print(text)
 	}
-	p.out.Close()
 	eventually(t, "drops", func() bool { return b.LostOf("app") > 0 })
 	close(free)
-	p.end()
-	lost := b.LostOf("app")
-	got := stored(t, b, Query{Stream: StreamOut, Lines: 10})
-	if want := "lines dropped since"; !strings.Contains(got[len(got)-1], want) && !slices.ContainsFunc(stored(t, b, Query{Lines: 100_000, Grep: regexp.MustCompile(want)}), func(string) bool { return true }) {
-		t.Errorf("%d lines dropped and nothing says so: %.80q", lost, got)
-	}
+	defer p.end()
+	eventually(t, "a note about the dropped lines", func() bool {
+		p.print("later\n") // the note comes with the next line that finds room
+		return len(stored(t, b, Query{Lines: 1, Grep: regexp.MustCompile("lines dropped since")})) > 0
+	})
 }
 
 func TestMerged(t *testing.T) {
