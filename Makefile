@@ -37,7 +37,7 @@ packagesBut = $$($(GO) list -e ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(
 
 # The slowest packages are named first, so that nobody waits for them alone at the end. The suites have no short tests to link.
 test: ## the short tests; needs no root and installs nothing
-	@$(TEST) -short -p 6 ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./cmd/meshnode/cli ./node/supervisor/nodeipc \
+	@$(TEST) -short -p 4 ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./cmd/meshnode/cli ./node/supervisor/nodeipc \
 	  $(call packagesBut,$(SUITES)); status=$$?; \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e but smoke$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
