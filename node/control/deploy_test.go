@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/cluster/deployment"
 	"meshnode/store/spec"
 )
 
@@ -14,8 +13,7 @@ func TestOpenDeploymentLocksItsApps(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		ctx, web := t.Context(), api.Request{App: "web"}
 		propose := func(app spec.App) (api.Deployment, error) {
-			r := deployment.Request{Apps: []deployment.Wanted{{App: app}}, Deployment: spec.Deployment{Parallel: 1}}
-			return f.propose(ctx, r, f.cluster.State(), nil)
+			return f.propose(ctx, requestFor(app), f.cluster.State(), nil)
 		}
 		wantError(t, errorOf(f.deploy(ctx, web, api.DeployRequest{})), api.CodeInvalid, "and not 0")
 		f.put(newApp("web", "one"), false)

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/mesh"
+	"meshnode/mesh/meshtest"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/cluster/join"
@@ -65,6 +66,22 @@ func (f fixture) setOthers(others ...mesh.Member) {
 		all[m.Name] = m
 	}
 	f.cluster.SetMembers(all)
+}
+
+// openGossip gives the server a gossip that reaches no other server.
+func (f fixture) openGossip(id string) {
+	f.t.Helper()
+	network := meshtest.New(meshtest.Options{})
+	f.t.Cleanup(func() { network.Close() })
+	host := network.Host("10.0.0.1:7946")
+	packets, err := host.Packets()
+	must(f.t, err)
+	refuse := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+	f.cluster.Gossip, err = mesh.Open(mesh.Options{Self: mesh.Member{Name: "h2", ID: id, Addr: host.Addr()}, Packets: packets,
+		GossipListener: &pipeListener{conns: make(chan net.Conn)}, LoadListener: &pipeListener{conns: make(chan net.Conn)},
+		DialGossip: refuse, DialLoad: refuse})
+	must(f.t, err)
+	f.t.Cleanup(func() { f.cluster.Gossip.Close() })
 }
 
 func (f fixture) commit(c fsm.Command) {

@@ -1,15 +1,12 @@
 package control
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net"
 	"testing"
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/mesh/meshtest"
 	"meshnode/node/api"
 )
 
@@ -69,17 +66,7 @@ func TestLeavingServerKeepsItsDataWhileItHasAVote(t *testing.T) {
 		waits bool
 	}{{"h2-2", nil, true}, {"h2-3", ErrLeft, false}} {
 		withServer(t, func(t *testing.T, f fixture) {
-			network := meshtest.New(meshtest.Options{})
-			defer network.Close()
-			host := network.Host("10.0.0.1:7946")
-			packets, err := host.Packets()
-			must(t, err)
-			refuse := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
-			f.cluster.Gossip, err = mesh.Open(mesh.Options{Self: mesh.Member{Name: "h2", ID: tt.id, Addr: host.Addr()}, Packets: packets,
-				GossipListener: &pipeListener{conns: make(chan net.Conn)}, LoadListener: &pipeListener{conns: make(chan net.Conn)},
-				DialGossip: refuse, DialLoad: refuse})
-			must(t, err)
-			defer f.cluster.Gossip.Close()
+			f.openGossip(tt.id)
 			f.setOthers(member("h1", mesh.Alive))
 			var steps []string
 			// The vote, if any, is the server's once the leave has begun.

@@ -1,12 +1,9 @@
 package control
 
 import (
-	"context"
-	"net"
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/mesh/meshtest"
 	"meshnode/node/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -162,17 +159,7 @@ func TestPlaceWarnings(t *testing.T) {
 
 func TestStatusListsSilentServersFromGossip(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		network := meshtest.New(meshtest.Options{})
-		defer network.Close()
-		host := network.Host("10.0.0.1:7946")
-		packets, err := host.Packets()
-		must(t, err)
-		refuse := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
-		f.cluster.Gossip, err = mesh.Open(mesh.Options{Self: mesh.Member{Name: "h2", ID: "h2-2", Addr: host.Addr()}, Packets: packets,
-			GossipListener: &pipeListener{conns: make(chan net.Conn)}, LoadListener: &pipeListener{conns: make(chan net.Conn)},
-			DialGossip: refuse, DialLoad: refuse})
-		must(t, err)
-		defer f.cluster.Gossip.Close()
+		f.openGossip("h2-2")
 		silent := temporaryMember("a", mesh.Suspect)
 		silent.Addr, silent.Cores, silent.Zone, silent.Version, silent.Tags = "10.0.0.2:7946", 8, "eu", "v1", map[string]string{"k": "v"}
 		f.setOthers(silent)
