@@ -305,7 +305,6 @@ func TestWorkerThatCrashesAsItStartsIsNotBusy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	closed := ln.Addr().(*net.TCPAddr).AddrPort()
 	ln.Close() // before the worker is ready, or the request could reach its backlog
 	s.wg.Go(func() {
 		picker := s.bal.Picker("shop")
@@ -315,10 +314,7 @@ func TestWorkerThatCrashesAsItStartsIsNotBusy(t *testing.T) {
 				break
 			}
 		}
-		s.mu.Lock()
-		s.workers["w"] = closed
-		s.mu.Unlock()
-		s.ready()
+		s.addWorker("w", ln.Addr())
 	})
 	resp, body := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
 	if resp.StatusCode != 503 || !strings.Contains(body, textNoWorker) {

@@ -191,11 +191,15 @@ func (s *site) door(id string) net.Listener {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	s.addWorker(id, ln.Addr())
+	return ln
+}
+
+func (s *site) addWorker(id string, addr net.Addr) {
 	s.mu.Lock()
-	s.workers[id] = ln.Addr().(*net.TCPAddr).AddrPort()
+	s.workers[id] = addr.(*net.TCPAddr).AddrPort()
 	s.mu.Unlock()
 	s.ready()
-	return ln
 }
 
 func (s *site) ready() {
