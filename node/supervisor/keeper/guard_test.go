@@ -106,9 +106,20 @@ func worker(c *Client, part string) error {
 		return err
 	}
 	defer null.Close()
-	pid, err := c.Start(Start{Name: "worker/1", Path: "/bin/sh", Argv: []string{"sh", "-c", "trap 'echo $$ > $" + stage + "/worker-told; exit 0' TERM; while :; do sleep 0.05; done"},
-		Env: os.Environ(), Dir: "/", Inherit: 1}, []int{int(null.Fd()), int(null.Fd())})
+	output, input, err := os.Pipe()
 	if err != nil {
+		return err
+	}
+	defer output.Close()
+	script := "trap 'echo $$ > $" + stage + "/worker-told; exit 0' TERM; echo; while :; do sleep 0.05; done"
+	pid, err := c.Start(Start{Name: "worker/1", Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ(), Dir: "/", Inherit: 2},
+		[]int{int(null.Fd()), int(input.Fd())})
+	input.Close()
+	if err != nil {
+		return err
+	}
+	// A signal that comes before the trap is set ends the shell without a mark.
+	if _, err := output.Read(make([]byte, 1)); err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(os.Getenv(stage), "worker"), []byte(strconv.Itoa(pid)), 0o600)

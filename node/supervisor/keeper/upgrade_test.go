@@ -122,10 +122,7 @@ func TestNodeThatClings(t *testing.T) {
 	th := open(t, "clings", "next", hasty(func(l *limits) { l.yield = 300 * time.Millisecond }))
 	old := th.mark("clings-ready")
 	th.mark("clings-yield")
-	th.forget("clings-ready")
-	if now := th.mark("clings-ready"); now == old {
-		t.Error("it is the same process")
-	}
+	waitUntil(t, "another process serves", func() bool { return th.mark("clings-ready") != old })
 	th.lives()
 	th.cancel()
 	th.end()
