@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -165,9 +166,11 @@ func TestChangeAsJSON(t *testing.T) {
 }
 
 func TestWaitIsBounded(t *testing.T) {
-	f := &fakeNode{progress: []api.Progress{{Nodes: []api.NodeProgress{working("a", 0, 2)}}}}
-	online(t, f).expect(t, "reload api -wait 50ms", exitFailed, "", "api on a: 0 of 2 workers ready\n"+
-		"meshnode: api: not done after 50ms, the change goes on; look with: meshnode describe api\n")
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeNode{progress: []api.Progress{{Nodes: []api.NodeProgress{working("a", 0, 2)}}}}
+		pipedTerminal(t, f.routes()...).expect(t, "reload api -wait 50ms", exitFailed, "", "api on a: 0 of 2 workers ready\n"+
+			"meshnode: api: not done after 50ms, the change goes on; look with: meshnode describe api\n")
+	})
 }
 
 func TestInterrupt(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -17,7 +18,12 @@ import (
 )
 
 func TestCompletions(t *testing.T) {
-	term := online(t, &fakeNode{status: api.Status{Apps: []api.AppStatus{{App: "api"}, {App: "shop"}}}})
+	synctest.Test(t, testCompletions) // a node that answers late is left out
+}
+
+func testCompletions(t *testing.T) {
+	node := &fakeNode{status: api.Status{Apps: []api.AppStatus{{App: "api"}, {App: "shop"}}}}
+	term := pipedTerminal(t, node.routes()...)
 	for typed, want := range map[string]string{
 		"versi": "version\t" + versionVerb().brief + "\n", "-jo": "-join\thost[:port] of a server to join; repeat it, or separate with commas\n",
 		"start -namesp": "-namespace\tgroup of apps; commands take it in place of an app\n",

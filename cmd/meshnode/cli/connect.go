@@ -95,7 +95,7 @@ func (t *target) client(c *console) (*api.Client, error) {
 	if !local.HasNode && t.addr+t.dataDir+c.getenv("ADDR")+c.getenv("DATA_DIR")+t.passed == "" && !exists(path) {
 		return nil, errors.New("no context is in use, and this program has no node; add one: meshnode context add prod ssh://root@web-1")
 	}
-	client := api.NewClient(connect.DialSocket(path, t.passed))
+	client := api.NewClient(c.places.dial(path, t.passed))
 	if t.passed != "" {
 		client.BeforeChange(sync.OnceFunc(func() { c.say("the cluster of this server is meant; for the other one: -context %s", t.passed) }))
 	}

@@ -381,7 +381,7 @@ func offline(t *testing.T) *terminal {
 			return errors.New("no node in this test")
 		},
 		newKey: func() (string, error) { return "mk1-test", nil },
-		places: places{own: filepath.Join(dir, "own"), root: filepath.Join(dir, "root"),
+		places: places{own: filepath.Join(dir, "own"), root: filepath.Join(dir, "root"), dial: connect.DialSocket,
 			contexts: connect.ContextStore{Folder: filepath.Join(dir, "config")}},
 	}}
 }

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"time"
 
-	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/api"
 )
@@ -76,7 +75,7 @@ func (t *target) nodePID(ctx context.Context, c *console) (int, error) {
 	if by != nil || t.cert != "" || t.remote(c) != "" {
 		return 0, usagef("a node is ended on its own server; log in there, or take it out of the cluster with: meshnode leave")
 	}
-	conn, err := connect.DialSocket(t.socket(c), "")(ctx)
+	conn, err := c.places.dial(t.socket(c), "")(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"meshnode/node/api"
 	"meshnode/store/spec"
@@ -34,23 +35,25 @@ func TestCostsMajority(t *testing.T) {
 }
 
 func TestLeaveWaitsForTheNamedServer(t *testing.T) {
-	before := membersOf("a:alive:leader b:alive:voter")
-	for members, want := range map[string]struct {
-		code int
-		says string
-	}{
-		"a:alive:leader":                            {exitDone, "b has left the cluster"},
-		"a:alive:leader b:left:":                    {exitDone, "b has left the cluster"},
-		"a:alive:leader b:left:non-voter":           {exitDone, "b has left the cluster"},
-		"a:alive:leader b:failed:":                  {exitFailed, "b is down, and has not said that it has left"},
-		"a:alive:voter b:left:voter c:failed:voter": {exitFailed, "there is no majority to take its vote"},
-	} {
-		term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before, before, membersOf(members)))
-		term.ends(t, "leave b -wait 30s", want.code, want.says)
-	}
-	term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before))
-	term.ends(t, "leave b -wait 20ms", exitFailed, "not waiting any longer for b to leave")
-	term.ends(t, "leave b -detach -json", exitDone, "\"left\": true,\n  \"stopped\": false")
+	synctest.Test(t, func(t *testing.T) {
+		before := membersOf("a:alive:leader b:alive:voter")
+		for members, want := range map[string]struct {
+			code int
+			says string
+		}{
+			"a:alive:leader":                            {exitDone, "b has left the cluster"},
+			"a:alive:leader b:left:":                    {exitDone, "b has left the cluster"},
+			"a:alive:leader b:left:non-voter":           {exitDone, "b has left the cluster"},
+			"a:alive:leader b:failed:":                  {exitFailed, "b is down, and has not said that it has left"},
+			"a:alive:voter b:left:voter c:failed:voter": {exitFailed, "there is no majority to take its vote"},
+		} {
+			term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before, before, membersOf(members)))
+			term.ends(t, "leave b -wait 30s", want.code, want.says)
+		}
+		term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before))
+		term.ends(t, "leave b -wait 20ms", exitFailed, "not waiting any longer for b to leave")
+		term.ends(t, "leave b -detach -json", exitDone, "\"left\": true,\n  \"stopped\": false")
+	})
 }
 
 func TestLossesNeedConsentOnATerminal(t *testing.T) {

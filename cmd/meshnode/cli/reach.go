@@ -25,10 +25,11 @@ type places struct {
 	root     string // that of root's node, which most operators mean who have none of their own
 	contexts connect.ContextStore
 	tunnel   *connect.Tunnel // of the running command, once it has needed one
+	dial     func(socket, passed string) connect.Dialer
 }
 
 func realPlaces() places {
-	p := places{own: config.DefaultDataDir(os.Environ()), root: rootData}
+	p := places{own: config.DefaultDataDir(os.Environ()), root: rootData, dial: connect.DialSocket}
 	if folder, err := os.UserConfigDir(); err == nil { // without one there are no contexts, and adding one says why
 		p.contexts.Folder = filepath.Join(folder, "meshnode")
 	}

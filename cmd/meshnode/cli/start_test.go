@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -137,8 +138,12 @@ func TestStartBadDefaultName(t *testing.T) {
 }
 
 func TestStartKnownApps(t *testing.T) {
+	synctest.Test(t, testStartKnownApps) // start waits for the missing worker
+}
+
+func testStartKnownApps(t *testing.T) {
 	f := example()
-	term := online(t, f)
+	term := pipedTerminal(t, f.routes()...)
 	term.expect(t, "start api", exitDone, "api runs already, 1 of 2 workers ready\n", "")
 	if len(f.started) > 0 {
 		t.Errorf("started %+v", f.started)

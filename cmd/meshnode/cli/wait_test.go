@@ -2,10 +2,8 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,25 +14,6 @@ import (
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
-
-// answering returns a terminal on a server whose node has these routes, and the app web.
-func answering(t *testing.T, routes ...api.Route) *terminal {
-	t.Helper()
-	term := offline(t)
-	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", filepath.Join(term.dir, "s"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	routes = append(routes, always(api.OpApps, api.Apps{"web": {Name: "web"}}))
-	server, served := api.NewServer(api.Options{Routes: routes, Access: api.Access{Caller: api.SocketCaller}}), make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	t.Cleanup(func() {
-		if err := errors.Join(server.Close(), <-served); err != nil {
-			t.Error(err)
-		}
-	})
-	return term
-}
 
 // always answers with each value in turn, and with the last one from then on.
 func always[In, Out any](op api.Operation[In, Out], values ...Out) api.Route {
@@ -68,18 +47,22 @@ func justStarted() api.Route {
 }
 
 func TestDeploymentWithoutAnyAnswer(t *testing.T) {
-	term := answering(t, always(api.OpPromote, api.Change{Deployment: 9}), never(api.OpDeployment))
-	term.ends(t, "promote web -wait 20ms", exitFailed, "web: not done after 20ms")
-	term.ends(t, "promote web -wait 20ms -json", exitFailed, `"failed"`)
+	synctest.Test(t, func(t *testing.T) {
+		term := answering(t, always(api.OpPromote, api.Change{Deployment: 9}), never(api.OpDeployment))
+		term.ends(t, "promote web -wait 20ms", exitFailed, "web: not done after 20ms")
+		term.ends(t, "promote web -wait 20ms -json", exitFailed, `"failed"`)
+	})
 }
 
 func TestWayBackThatIsNotSeenToItsEnd(t *testing.T) {
-	for _, why := range []string{api.TakenBack, "no database"} {
-		back := api.Deployment{ID: 9, State: string(spec.RolledBack),
-			Apps: []api.DeploymentItem{{App: "web", State: string(spec.RolledBack), Why: why}}}
-		term := answering(t, always(api.OpRollback, api.Change{Deployment: 9}), always(api.OpDeployment, back), never(api.OpProgress))
-		term.ends(t, "rollback web 1 -wait 300ms", exitFailed, "web: not done after 300ms")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for _, why := range []string{api.TakenBack, "no database"} {
+			back := api.Deployment{ID: 9, State: string(spec.RolledBack),
+				Apps: []api.DeploymentItem{{App: "web", State: string(spec.RolledBack), Why: why}}}
+			term := answering(t, always(api.OpRollback, api.Change{Deployment: 9}), always(api.OpDeployment, back), never(api.OpProgress))
+			term.ends(t, "rollback web 1 -wait 300ms", exitFailed, "web: not done after 300ms")
+		}
+	})
 }
 
 func TestInterruptAfterAStep(t *testing.T) {
@@ -96,9 +79,11 @@ func TestInterruptAfterAStep(t *testing.T) {
 }
 
 func TestStopWhileWorkersSettle(t *testing.T) {
-	term := answering(t, always(api.OpReload, api.Change{Alone: true, Goal: api.GoalStarted}), justStarted(),
-		always(api.OpDescribe, api.Description{}), always(api.OpProgress, allReady(), api.Progress{Goal: api.GoalStopped}))
-	term.ends(t, "reload web -settle 1m -wait 2s", exitFailed, "web: was stopped meanwhile")
+	synctest.Test(t, func(t *testing.T) {
+		term := answering(t, always(api.OpReload, api.Change{Alone: true, Goal: api.GoalStarted}), justStarted(),
+			always(api.OpDescribe, api.Description{}), always(api.OpProgress, allReady(), api.Progress{Goal: api.GoalStopped}))
+		term.ends(t, "reload web -settle 1m -wait 2s", exitFailed, "web: was stopped meanwhile")
+	})
 }
 
 // After a change of servers, the next one may not have heard of the change yet.
@@ -109,42 +94,48 @@ func TestGoalFromBeforeTheChange(t *testing.T) {
 }
 
 func TestDrainThatIsUndone(t *testing.T) {
-	seen := func(index uint64) api.Status {
-		return api.Status{Index: 8, Members: []api.MemberStatus{{Node: "n2", AppliedIndex: index}}}
-	}
-	drain, busy := always(api.OpDrain, api.Change{Index: 7}), always(api.OpWorkers, []api.WorkerStatus{{Node: "n2"}})
-	answering(t, drain, busy, always(api.OpStatus, seen(8))).ends(t, "drain n2 -wait 2s", exitFailed, "was undone meanwhile")
-	// A server that has not heard of the drain yet is waited for.
-	answering(t, drain, busy, always(api.OpStatus, seen(6))).ends(t, "drain n2 -wait 50ms", exitFailed, "not done after 50ms")
+	synctest.Test(t, func(t *testing.T) {
+		seen := func(index uint64) api.Status {
+			return api.Status{Index: 8, Members: []api.MemberStatus{{Node: "n2", AppliedIndex: index}}}
+		}
+		drain, busy := always(api.OpDrain, api.Change{Index: 7}), always(api.OpWorkers, []api.WorkerStatus{{Node: "n2"}})
+		answering(t, drain, busy, always(api.OpStatus, seen(8))).ends(t, "drain n2 -wait 2s", exitFailed, "was undone meanwhile")
+		// A server that has not heard of the drain yet is waited for.
+		answering(t, drain, busy, always(api.OpStatus, seen(6))).ends(t, "drain n2 -wait 50ms", exitFailed, "not done after 50ms")
+	})
 }
 
 func TestSettleLongerThanWait(t *testing.T) {
-	term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpDescribe, api.Description{}),
-		always(api.OpProgress, allReady()))
-	term.ends(t, "reload web -settle 15s -wait 300ms", exitFailed, "web: not done after 300ms")
-	term.ends(t, "reload web -settle 300ms -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
-	term.ends(t, "reload web -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
+	synctest.Test(t, func(t *testing.T) {
+		term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpDescribe, api.Description{}),
+			always(api.OpProgress, allReady()))
+		term.ends(t, "reload web -settle 15s -wait 300ms", exitFailed, "web: not done after 300ms")
+		term.ends(t, "reload web -settle 300ms -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
+		term.ends(t, "reload web -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
+	})
 }
 
 // The leader lets the workers of a deployment settle.
 func TestDefaultSettleOfADeploymentIsNotCounted(t *testing.T) {
-	var settled atomic.Int64
-	d := api.Deployment{ID: 9, State: string(spec.Running), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Running)}}}
-	over := api.Deployment{ID: 9, State: string(spec.Done), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Done)}}}
-	term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), always(api.OpProgress, allReady()),
-		always(api.OpDescribe, api.Description{App: spec.App{Name: "web", Command: []string{"web"}, Dir: "/"}}),
-		api.OpDeploy.By(func(_ context.Context, _ api.Request, r api.DeployRequest) (api.Deployment, error) {
-			settled.Store(time.Now().Add(time.Duration(r.Settle*float64(time.Second)) + 100*time.Millisecond).UnixNano())
-			return d, nil
-		}),
-		api.OpDeployment.By(func(context.Context, api.Request, api.None) (api.Deployment, error) {
-			if time.Now().UnixNano() < settled.Load() {
+	synctest.Test(t, func(t *testing.T) {
+		var settled atomic.Int64
+		d := api.Deployment{ID: 9, State: string(spec.Running), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Running)}}}
+		over := api.Deployment{ID: 9, State: string(spec.Done), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Done)}}}
+		term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), always(api.OpProgress, allReady()),
+			always(api.OpDescribe, api.Description{App: spec.App{Name: "web", Command: []string{"web"}, Dir: "/"}}),
+			api.OpDeploy.By(func(_ context.Context, _ api.Request, r api.DeployRequest) (api.Deployment, error) {
+				settled.Store(time.Now().Add(time.Duration(r.Settle*float64(time.Second)) + 100*time.Millisecond).UnixNano())
 				return d, nil
-			}
-			return over, nil
-		}))
-	term.ends(t, "change web -env A=1 -wait 1s", exitDone, "1 of 1 worker ready")
-	term.ends(t, "change web -env A=1 -wait 100ms -settle 4s", exitFailed, "not done after 100ms")
+			}),
+			api.OpDeployment.By(func(context.Context, api.Request, api.None) (api.Deployment, error) {
+				if time.Now().UnixNano() < settled.Load() {
+					return d, nil
+				}
+				return over, nil
+			}))
+		term.ends(t, "change web -env A=1 -wait 1s", exitDone, "1 of 1 worker ready")
+		term.ends(t, "change web -env A=1 -wait 100ms -settle 4s", exitFailed, "not done after 100ms")
+	})
 }
 
 func TestInterruptWhileWorkersSettle(t *testing.T) {
@@ -172,23 +163,29 @@ func crashLoop() api.Route {
 }
 
 func TestFailureInALongCrashLoop(t *testing.T) {
-	term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), crashLoop(), always(api.OpProgress, allReady()))
-	term.ends(t, "reload web -settle 2s", exitFailed, "its workers fail after they were ready (a: no database)")
+	synctest.Test(t, func(t *testing.T) {
+		term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), crashLoop(), always(api.OpProgress, allReady()))
+		term.ends(t, "reload web -settle 2s", exitFailed, "its workers fail after they were ready (a: no database)")
+	})
 }
 
 func TestStartOfAnAppInACrashLoop(t *testing.T) {
-	neverAllReady := api.Progress{Nodes: []api.NodeProgress{working("a", 1, 3)}}
-	for _, p := range []api.Progress{allReady(), neverAllReady} {
-		term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), justStarted(), crashLoop(),
-			always(api.OpProgress, p))
-		term.ends(t, "start web -wait 5s", exitFailed, "its workers fail after they were ready (a: no database)")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		neverAllReady := api.Progress{Nodes: []api.NodeProgress{working("a", 1, 3)}}
+		for _, p := range []api.Progress{allReady(), neverAllReady} {
+			term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), justStarted(), crashLoop(),
+				always(api.OpProgress, p))
+			term.ends(t, "start web -wait 5s", exitFailed, "its workers fail after they were ready (a: no database)")
+		}
+	})
 }
 
 func TestUnchangedAppWithoutAnAnswer(t *testing.T) {
-	term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), never(api.OpProgress),
-		always(api.OpDescribe, api.Description{}))
-	term.ends(t, "start web -wait 50ms", exitFailed, "web: not done after 50ms")
+	synctest.Test(t, func(t *testing.T) {
+		term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), never(api.OpProgress),
+			always(api.OpDescribe, api.Description{}))
+		term.ends(t, "start web -wait 50ms", exitFailed, "web: not done after 50ms")
+	})
 }
 
 // A request to a server whose link is down takes all the patience. The next one may reach another server.

@@ -2,46 +2,13 @@ package cli
 
 import (
 	"context"
-	"net"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"meshnode/node/api"
 )
-
-// pipeListener hands connections to a server without a network, so that a test can run in fake time.
-type pipeListener struct {
-	conns chan net.Conn
-	once  sync.Once
-}
-
-func (l *pipeListener) Accept() (net.Conn, error) {
-	if conn, ok := <-l.conns; ok {
-		return conn, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.conns) }); return nil }
-func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{} }
-
-func pipedClient(t *testing.T, routes ...api.Route) *api.Client {
-	t.Helper()
-	l := &pipeListener{conns: make(chan net.Conn)}
-	socket := func(net.Conn) api.Caller { return api.Caller{Via: api.ViaSocket} }
-	server := api.NewServer(api.Options{Routes: routes, Access: api.Access{Caller: socket}})
-	go func() { _ = server.Serve(l) }()
-	client := api.NewClient(func(context.Context) (net.Conn, error) {
-		near, far := net.Pipe()
-		l.conns <- far
-		return near, nil
-	})
-	t.Cleanup(func() { client.Close(); _ = server.Close() })
-	return client
-}
 
 func TestFollowedEventsAreShownOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -109,11 +76,13 @@ func TestSetWaitsForTheOwnersOfAddresses(t *testing.T) {
 }
 
 func TestDrainWaitsForTheWorkersOfItsServer(t *testing.T) {
-	onA, onB := []api.WorkerStatus{{Node: "a"}, {Node: "b"}}, []api.WorkerStatus{{Node: "b"}}
-	for _, indexes := range [][2]uint64{{6, 7}, {7, 6}} { // one of the two has not heard of the drain yet
-		status := api.Status{Index: indexes[0], Members: []api.MemberStatus{{Node: "a", AppliedIndex: indexes[1]}}}
-		routes := []api.Route{always(api.OpDrain, api.Change{Index: 7}), always(api.OpStatus, status)}
-		answering(t, append(routes, always(api.OpWorkers, onA, onB))...).ends(t, "drain a", exitDone, "a runs no workers")
-		answering(t, append(routes, always(api.OpWorkers, onA))...).ends(t, "drain a -wait 30ms", exitFailed, "workers on a end when")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		onA, onB := []api.WorkerStatus{{Node: "a"}, {Node: "b"}}, []api.WorkerStatus{{Node: "b"}}
+		for _, indexes := range [][2]uint64{{6, 7}, {7, 6}} { // one of the two has not heard of the drain yet
+			status := api.Status{Index: indexes[0], Members: []api.MemberStatus{{Node: "a", AppliedIndex: indexes[1]}}}
+			routes := []api.Route{always(api.OpDrain, api.Change{Index: 7}), always(api.OpStatus, status)}
+			answering(t, append(routes, always(api.OpWorkers, onA, onB))...).ends(t, "drain a", exitDone, "a runs no workers")
+			answering(t, append(routes, always(api.OpWorkers, onA))...).ends(t, "drain a -wait 30ms", exitFailed, "workers on a end when")
+		}
+	})
 }
