@@ -57,9 +57,9 @@ var roles = map[string]string{
 	"crash":    `echo 'TypeError: not today' >&2; exit 3`,
 	"env":      `env`,
 	"taken":    `[ -n "$PORT" ] || { echo 'listen tcp :8000: bind: address already in use' >&2; exit 1; }`,
-	"child":    `sh -c 'trap "" TERM; sleep 60; :' & echo pid $!`,        // in the group
-	"daemon":   `setsid sh -c 'trap "" TERM; sleep 60; :' & echo pid $!`, // and out of it
-	"wait":     `echo waiting; while :; do sleep 1 & wait $!; done`,      // a signal just before a wait is seen after it
+	"child":    `sh -c 'trap "" TERM; echo pid $$; sleep 60; :' &`,        // in the group
+	"daemon":   `setsid sh -c 'trap "" TERM; echo pid $$; sleep 60; :' &`, // and out of it
+	"wait":     `echo waiting; while :; do sleep 1 & wait $!; done`,       // a signal just before a wait is seen after it
 }
 
 // router is a fake Router that writes down what it is told, in order.

@@ -210,6 +210,12 @@ func TestLeaveTree(t *testing.T) {
 			t.Error("a process that was to be left alone was ended")
 		}
 	}
+	for _, pid := range family { // by group, because a process in the middle of an exec shows no environment
+		if group, err := syscall.Getpgid(pid); err == nil {
+			send(t, -group, syscall.SIGKILL)
+			b.shows("end of the family", func() bool { return procfs.Ending(pid) })
+		}
+	}
 	procfs.KillRun(b.id + "/app/0#1")
 }
 

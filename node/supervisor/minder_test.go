@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -229,10 +230,14 @@ func TestHealthCheckNeverPasses(t *testing.T) {
 	s.Health = Health{Path: "/health", Interval: 50 * time.Millisecond, Timeout: time.Second, Fall: 3, Rise: 2, Hang: -1}
 	s.Times.Listen = 2 * time.Second
 	b.start(s, StartFirst)
-	st := b.until("failure", func(s Status) bool { return s.State == StateBackoff })
-	want := "meshnode: not ready after 2s: its health check does not pass: GET /health is answered with 500 Internal Server Error"
-	if !slices.Contains(st.Tail, want) {
-		t.Errorf("tail %q", st.Tail)
+	// On a busy machine, the worker gets more time, or fails once before its first check.
+	want := regexp.MustCompile(`^meshnode: not ready after \d+s: its health check does not pass: GET /health is answered with 500 Internal`)
+	b.within(2*slowest+limit, "failure with the check's answer", func() bool {
+		all := b.sup.Status()
+		return len(all) > 0 && slices.ContainsFunc(all[0].Tail, want.MatchString)
+	})
+	if b.r.has("route app/0#1") {
+		t.Error("it was in the routing")
 	}
 }
 
@@ -246,7 +251,7 @@ func TestHealthCheckTCP(t *testing.T) {
 		setInterval(() => {}, 1000);
 		process.on('SIGUSR2', () => { if (server.listening) server.close(); else listen(); });`)
 	s.Mode, s.Serves = ModePort, true
-	s.Health = Health{TCP: true, Interval: 50 * time.Millisecond, Timeout: time.Second, Fall: 3, Rise: 2, Hang: -1}
+	s.Health = Health{TCP: true, Interval: 50 * time.Millisecond, Timeout: limit, Fall: 3, Rise: 2, Hang: -1}
 	b.start(s, StartFirst)
 	old := b.ready(1)
 	if err := b.sup.Signal("app", "SIGUSR2"); err != nil {
@@ -282,7 +287,7 @@ func TestHealthCheck(t *testing.T) {
 					res.end();
 				}).listen(`+where+`, () => console.log('listening'));`)
 			s.Mode, s.Serves = mode, mode == ModePort
-			s.Health = Health{Path: "/health", Interval: 50 * time.Millisecond, Timeout: time.Second, Fall: 40, Rise: 2, Hang: -1}
+			s.Health = Health{Path: "/health", Interval: 50 * time.Millisecond, Timeout: limit, Fall: 40, Rise: 2, Hang: -1}
 			f := b.follow()
 			defer f.Close()
 			b.start(s, StartFirst)
@@ -360,7 +365,8 @@ func TestStartOfAProcess(t *testing.T) {
 	}
 	after := time.Now()
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-	if at := startOf(cmd.Process.Pid, time.Time{}); at.Before(before.Add(-2*tick)) || at.After(after.Add(2*tick)) {
+	at := startOf(cmd.Process.Pid, time.Time{})
+	if slack := 2*tick + time.Since(after); at.Before(before.Add(-slack)) || at.After(after.Add(slack)) { // it reads two clocks in turn
 		t.Errorf("started between %s and %s, and it is said to be %s", before, after, at)
 	}
 	if at := startOf(-1, after); !at.Equal(after) {

@@ -24,6 +24,7 @@ func TestNodeWorkerThatSaysNothing(t *testing.T) {
 	b := newBench(t)
 	script := `require('http').createServer().listen(3000);`
 	two, alone := b.node(1, script), b.node(1, script)
+	two.Health.Hang, alone.Health.Hang = time.Hour, time.Hour
 	alone.App = "alone"
 	b.sup.Start(0, two, StartFirst)
 	b.sup.Start(1, two, StartFirst)
@@ -62,6 +63,7 @@ func TestWorkerWithClientsOfItsOwn(t *testing.T) {
 	b := newBench(t)
 	b.r.tie = 1500 * time.Millisecond
 	s := b.node(1, `require('http').createServer().listen(3000); process.on('SIGUSR2', () => { for (const end = Date.now() + 700; Date.now() < end;); console.log('free'); })`)
+	s.Health.Hang = time.Hour
 	b.sup.Start(0, s, StartFirst)
 	b.sup.Start(1, s, StartFirst)
 	b.shows("both ready, and talk", func() bool {

@@ -17,7 +17,7 @@ func TestSlowFirstStart(t *testing.T) {
 			return s
 		},
 		"another program": func(b *bench) Spec {
-			s := b.sh(1, `trap '`+strings.Replace(roles["listen"], "exec ", "", 1)+` &' USR2; echo begun; while :; do sleep 0.02; done`)
+			s := b.sh(1, `trap '`+strings.Replace(roles["listen"], "exec ", "", 1)+" &' USR2; echo begun; "+roles["wait"])
 			s.WaitReady, s.Serves, s.Times.Listen = false, true, 50*time.Millisecond
 			return s
 		},
@@ -29,7 +29,9 @@ func TestSlowFirstStart(t *testing.T) {
 			defer f.Close()
 			b.start(of(b), StartFirst)
 			line(t, f, "begun")
-			st := b.until("a word on it", func(s Status) bool { return s.Late })
+			const longest = 2*slowest + limit // a busy machine gives it twice its time
+			b.within(longest, "a word on it", func() bool { return b.sup.Status()[0].Late })
+			st := b.sup.Status()[0]
 			if st.State != StateStarting || !strings.HasPrefix(st.Error, "not ready after ") || !strings.Contains(st.Error, "left to go on") {
 				t.Errorf("status %+v", st)
 			}

@@ -26,7 +26,7 @@ func TestTheWholeFamilyEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.until("restart", func(s Status) bool { return s.State == StateReady && s.PID != st.PID })
-	if alive(child) || alive(daemon) {
+	if !procfs.Ending(child) || !procfs.Ending(daemon) {
 		t.Errorf("outlived the worker: child %v, daemon %v", alive(child), alive(daemon))
 	}
 }
@@ -56,9 +56,7 @@ func TestStubbornGroupIsKilled(t *testing.T) {
 	child := pidLine(t, f)
 	b.sup.Stop("app", 0)
 	b.stopped()
-	if alive(child) {
-		t.Error("the child lives on")
-	}
+	b.shows("end of the child", func() bool { return !alive(child) })
 }
 
 // A process that nothing can find any more must not keep the slot waiting for the end of its output.
@@ -66,7 +64,9 @@ func TestStrangerHoldsTheOutput(t *testing.T) {
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
-	b.start(b.sh(1, `setsid env -i sleep 60 & echo pid $!; sleep 60`), StartFirst)
+	s := b.sh(1, `setsid env -i sleep 60 & echo pid $!; sleep 60`)
+	s.Restart.Delay = time.Hour
+	b.start(s, StartFirst)
 	stranger := pidLine(t, f)
 	defer func() { _ = syscall.Kill(stranger, syscall.SIGKILL) }()
 	st := b.until("start", func(s Status) bool { return s.PID > 0 })
@@ -97,6 +97,10 @@ func TestKillOrphans(t *testing.T) {
 			_ = c.Process.Kill()
 			_ = c.Wait()
 		})
+		b.shows("environment", func() bool { // Start returns before the kernel has set it up
+			environ, _ := os.ReadFile("/proc/" + itoa(c.Process.Pid) + "/environ")
+			return strings.Contains(string(environ), mark)
+		})
 		return c
 	}
 	ours := []*exec.Cmd{run(procfs.RunVariable + "=" + b.id + "/app/0#1"), run(procfs.RunVariable + "=" + b.id + "/b/3#7")}
@@ -105,7 +109,7 @@ func TestKillOrphans(t *testing.T) {
 		t.Errorf("ended %d processes, want 2", n)
 	}
 	for _, c := range ours {
-		if alive(c.Process.Pid) {
+		if !procfs.Ending(c.Process.Pid) {
 			t.Error("an orphan lives on")
 		}
 	}

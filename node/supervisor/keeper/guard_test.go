@@ -72,6 +72,9 @@ func play(part string) int {
 	if c.Ready() != nil {
 		return 8
 	}
+	if len(kept) == 0 {
+		mark("first") // later nodes replace the mark "ready"
+	}
 	mark("ready")
 	if part == "babbles" {
 		_, _ = c.conn.Write([]byte("{"))
@@ -112,8 +115,8 @@ func worker(c *Client, part string) error {
 	}
 	defer output.Close()
 	script := "trap 'echo $$ > $" + stage + "/worker-told; exit 0' TERM; echo; while :; do sleep 0.05; done"
-	pid, err := c.Start(Start{Name: "worker/1", Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ(), Dir: "/", Inherit: 2},
-		[]int{int(null.Fd()), int(input.Fd())})
+	start := Start{Name: "worker/1", Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ(), Dir: "/", Inherit: 2}
+	pid, err := c.Start(start, []int{int(null.Fd()), int(input.Fd())})
 	input.Close()
 	if err != nil {
 		return err

@@ -97,7 +97,7 @@ func TestUpgradeThatFails(t *testing.T) {
 	} {
 		t.Run(c.next, func(t *testing.T) {
 			th := open(t, "serves", c.next, c.limits)
-			old := th.mark("serves-ready")
+			old := th.mark("serves-first")
 			if c.yields {
 				th.mark("serves-yield")
 				waitUntil(t, "the former binary serves again", func() bool { return th.told("READY=1") > 1 || th.has("serves-refused") })
@@ -120,7 +120,7 @@ func TestUpgradeThatFails(t *testing.T) {
 // A node that does not let go is ended, and a new one takes over.
 func TestNodeThatClings(t *testing.T) {
 	th := open(t, "clings", "next", hasty(func(l *limits) { l.yield = 300 * time.Millisecond }))
-	old := th.mark("clings-ready")
+	old := th.mark("clings-first")
 	th.mark("clings-yield")
 	waitUntil(t, "another process serves", func() bool { return th.mark("clings-ready") != old })
 	th.lives()

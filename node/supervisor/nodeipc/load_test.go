@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ const reporting = `
 	const server = require('http').createServer((q, s) => {
 		const until = Date.now() + Number(q.url.slice(1));
 		while (Date.now() < until);
+		if (q.headers.gate) while (!require('fs').existsSync(q.headers.gate));
 		s.end('hello');
 	});
 	server.keepAliveTimeout = 600e3; // or Node would close what a slow test lets idle
@@ -220,9 +222,13 @@ func TestNodeReportsItsEventLoop(t *testing.T) {
 	eventually(t, "a low figure", func() bool { share, ok := w.fam.Busy(); return ok && share < 0.2 })
 	c := dialKept(t, addr)
 	before := w.rec.loads.Load()
-	fmt.Fprint(c, "GET /1500 HTTP/1.1\r\nHost: x\r\n\r\n")
+	gate := filepath.Join(t.TempDir(), "gate")
+	fmt.Fprintf(c, "GET /0 HTTP/1.1\r\nHost: x\r\nGate: %s\r\n\r\n", gate)
 	eventually(t, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
 	eventually(t, "a high figure", func() bool { share, _ := w.fam.Busy(); return share > 0.5 })
+	if err := os.WriteFile(gate, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	answered(t, c)
 	eventually(t, "words again", func() bool { return w.fam.Awaited() < QuietAfter && w.rec.loads.Load() > before })
 	if w.rec.pulses.Load() == 0 {
