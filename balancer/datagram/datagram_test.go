@@ -133,19 +133,17 @@ func TestSharedSocketIsTheWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pc.Close()
+	n.waitForEndOfReading()
 	buf := make([]byte, 16)
-	for mine := 0; mine < 3; {
-		in := n.srv.Stats().In
-		if _, err := c.Write([]byte("mine")); err != nil {
+	_ = pc.SetReadDeadline(time.Now().Add(limit))
+	for _, text := range []string{"first", "second", "third"} {
+		if _, err := c.Write([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
-		_ = pc.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
-		if k, _, err := pc.ReadFrom(buf); err == nil && string(buf[:k]) == "mine" {
-			mine++
-		} else if n.srv.Stats().In == in {
-			t.Fatal("nobody has it")
-		} else if mine > 0 {
-			t.Error("the node read what was for the worker")
+		for k := 0; string(buf[:k]) != text; { // a repeat of "one" may come first
+			if k, _, err = pc.ReadFrom(buf); err != nil {
+				t.Fatalf("the worker did not get the %s datagram: %v; %+v", text, err, n.srv.Stats())
+			}
 		}
 	}
 }
@@ -160,11 +158,7 @@ func TestWorkerLeaves(t *testing.T) {
 	if _, err := c.Write([]byte("hold")); err != nil {
 		t.Fatal(err)
 	}
-	for over := time.Now().Add(limit); n.srv.Stats().In < 2; {
-		if time.Now().After(over) {
-			t.Fatal("it was not read")
-		}
-	}
+	wait(t, x.holding.Load)
 	n.start("y")
 	n.srv.Leave("x")
 	if open := n.bal.Picker(app).Open("x"); open != 0 {
@@ -211,8 +205,8 @@ func TestWorkerDies(t *testing.T) {
 	x := n.start("x")[0]
 	c := n.client()
 	b.ask(c, "one")
-	x.conn.Close()
 	n.start("y")
+	x.conn.Close() // only now, or y might get its port
 	if got := b.ask(c, "two"); got != "y:two" {
 		t.Errorf("got %q", got)
 	}

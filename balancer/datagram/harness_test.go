@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -132,9 +136,10 @@ func (b *bench) dial(ctx context.Context, node string) (net.Conn, error) {
 
 // worker answers each datagram with its name and the text.
 type worker struct {
-	id   string
-	conn *net.UDPConn
-	hold chan struct{} // what begins with that word waits for it
+	id      string
+	conn    *net.UDPConn
+	hold    chan struct{} // what begins with that word waits for it
+	holding atomic.Bool
 }
 
 func (n *tnode) worker(id, _ string) (netip.AddrPort, bool) {
@@ -175,6 +180,7 @@ func (w *worker) answer() {
 			return
 		}
 		if strings.HasPrefix(string(buf[:k]), "hold") {
+			w.holding.Store(true)
 			<-w.hold
 		}
 		_, _ = w.conn.WriteToUDPAddrPort(append([]byte(w.id+":"), buf[:k]...), from)
@@ -237,4 +243,20 @@ func (b *bench) stats() map[string]Stats {
 		out[name] = n.srv.Stats()
 	}
 	return out
+}
+
+// waitForEndOfReading returns when the node leaves its shared socket to the workers.
+func (n *tnode) waitForEndOfReading() {
+	n.b.t.Helper()
+	n.srv.mu.Lock()
+	socket := slices.Collect(maps.Values(n.srv.sockets))[0]
+	n.srv.mu.Unlock()
+	var ended atomic.Bool
+	n.b.wg.Go(func() { // Read blocks while the node's own read does, and fails once the node has set its deadline
+		for socket.raw.Read(func(uintptr) bool { return true }) == nil {
+			runtime.Gosched()
+		}
+		ended.Store(true)
+	})
+	wait(n.b.t, ended.Load)
 }

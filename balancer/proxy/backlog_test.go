@@ -144,7 +144,7 @@ func TestWorkerThatAcceptsNothing(t *testing.T) {
 				t.Errorf("%d went to the worker that is hung", now-rescued)
 			}
 			bad.open()
-			n.await("the worker is well again", func() bool { return len(n.hung()) == 0 })
+			n.await("the worker is well again", func() bool { return len(n.hung()) == 0 && n.bal.Picker(app).Local(time.Now()).Ready == 2 })
 			n.idle()
 			got := answers(t, n.send(2, "both"))
 			if slices.Sort(got); !strings.HasPrefix(got[0], "bad:") || !strings.HasPrefix(got[1], "well:") {

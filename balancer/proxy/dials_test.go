@@ -34,8 +34,11 @@ func TestRushTakesTheLinesThatAreThere(t *testing.T) {
 func TestNobodyWaitsBehindDialsThatFail(t *testing.T) {
 	b := newBench(t)
 	var dials atomic.Int64
+	allWaiting, fail := context.WithCancel(t.Context())
+	defer fail()
 	n := b.node("a", Options{DialPeer: func(ctx context.Context, _ string) (net.Conn, error) {
 		dials.Add(1)
+		<-allWaiting.Done()
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}})
@@ -46,6 +49,7 @@ func TestNobodyWaitsBehindDialsThatFail(t *testing.T) {
 		all = append(all, n.connect())
 	}
 	n.await("all on their way to the peer", func() bool { return n.bal.Counts().Forwarded >= clients })
+	fail()
 	n.workers(b.passing("w1", accepts, saying("w1")))
 	for _, c := range all {
 		if got := ask(t, c, "x"); got != "w1:x" {

@@ -35,12 +35,10 @@ func TestHandedOffSocketIsTheWorkersAlone(t *testing.T) {
 	before := descriptors(t)
 	n.connect()
 	n.await("taken", func() bool { return n.srv.Stats().HandedOff == 1 })
-	// The worker's copy and the client's end; ours is closed by the time the next connection was answered.
+	// The worker's copy and the client's end; ours is closed after the worker's answer.
 	c := n.connect()
 	n.await("taken", func() bool { return n.srv.Stats().HandedOff == 2 })
-	if got := descriptors(t) - before; got > 5 {
-		t.Errorf("two connections hold %d descriptors, clients and workers included", got)
-	}
+	n.await("at most 5 descriptors for two connections, clients and workers included", func() bool { return descriptors(t)-before <= 5 })
 	close(hold)
 	c.Close()
 }
@@ -143,8 +141,8 @@ func TestUnreachableDialedWorker(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
 	gone := b.listening("gone", nil)
-	gone.dialed.Close()
 	n.workers(gone, b.listening("w2", saying("w2")))
+	gone.dialed.Close() // only now, or w2 might get its port
 	for range 4 {
 		if got := ask(t, n.connect(), "x"); got != "w2:x" {
 			t.Errorf("got %q", got)
@@ -157,8 +155,8 @@ func TestRelayBound(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{Relays: 1})
 	gone := b.listening("gone", nil)
-	gone.dialed.Close()
 	n.workers(gone, b.listening("w2", saying("w2")))
+	gone.dialed.Close() // only now, or w2 might get its port
 	// A connection that tries one target after the other needs room once.
 	first := n.connect()
 	if _, err := first.Write([]byte("x")); err != nil {

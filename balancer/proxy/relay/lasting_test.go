@@ -33,13 +33,14 @@ func TestLastingConnectionsAreKeptAlive(t *testing.T) {
 		return v
 	}
 	for _, fd := range []int{watched, far} {
-		for begun := time.Now(); option(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE) == 0; <-time.After(10 * time.Millisecond) {
-			if time.Since(begun) > limit {
-				t.Fatal("a connection that lasts has no keep-alive")
+		for begun := time.Now(); ; <-time.After(10 * time.Millisecond) {
+			on, every := option(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE), option(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE)
+			if on != 0 && every == 20 {
+				break
 			}
-		}
-		if every := option(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE); every != 20 {
-			t.Errorf("the kernel asks after %d s", every)
+			if time.Since(begun) > limit {
+				t.Fatalf("a connection that lasts has keep-alive %d after %d s, want 1 after 20 s", on, every)
+			}
 		}
 	}
 	if option(plain, unix.SOL_SOCKET, unix.SO_KEEPALIVE) != 0 {

@@ -11,6 +11,7 @@ import (
 // TestKeepAlive changes how long clients are kept that ask nothing, while two are connected.
 func TestKeepAlive(t *testing.T) {
 	s := newSite(t, "a")
+	begun, keep := time.Now(), 1200*time.Millisecond
 	var clients []net.Conn
 	for range 2 {
 		c, err := net.Dial("tcp", s.addr)
@@ -20,7 +21,6 @@ func TestKeepAlive(t *testing.T) {
 		defer c.Close()
 		clients = append(clients, c)
 	}
-	begun, keep := time.Now(), 1200*time.Millisecond
 	s.e.SetKeepAlive(keep)
 	for _, c := range clients {
 		if err := c.SetReadDeadline(time.Now().Add(limit)); err != nil {

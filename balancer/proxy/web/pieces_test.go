@@ -43,9 +43,9 @@ func testAnswersInPieces(t *testing.T, at arrangement) {
 						t.Fatal(err)
 					}
 					defer client.Close()
-					_ = client.SetDeadline(time.Now().Add(limit))
 					r := bufio.NewReader(client)
 					for again := range 1 + minor { // HTTP/1.0 has one request on a connection
+						_ = client.SetDeadline(time.Now().Add(limit))
 						fmt.Fprintf(client, "GET /%d HTTP/1.%d\r\nHost: shop.test\r\nAccept-Encoding: gzip\r\n\r\n", again, minor)
 						res, err := http.ReadResponse(r, nil) // reads the head alone
 						if err != nil {
