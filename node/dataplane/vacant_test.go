@@ -2,7 +2,6 @@ package dataplane
 
 import (
 	"fmt"
-	"net"
 	"sync"
 	"testing"
 
@@ -26,9 +25,10 @@ func TestPortGoesToAllWorkersOfAnotherApp(t *testing.T) {
 	b := base{Balancer: bal, Proxy: proxy.New(proxy.Options{Balancer: bal, Relay: testRelay(t), Logger: log}), cluster: &cluster.View{Node: "h1", Store: st}, log: log}
 	defer b.Proxy.Close()
 	r := newRoutes(b, newLearner(b), forgetful{})
+	const host = "127.0.0.81" // on 127.0.0.1, another package's test may take the port between two apps
 	for round := range 20 {
 		former, next := fmt.Sprint("app", round), fmt.Sprint("app", round+1)
-		bound, err := b.Proxy.Listen(former, "key", "tcp", "127.0.0.1:0")
+		bound, err := b.Proxy.Listen(former, "key", "tcp", host+":0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,8 @@ func TestPortGoesToAllWorkersOfAnotherApp(t *testing.T) {
 		var workers sync.WaitGroup
 		for range 4 {
 			workers.Go(func() {
-				if got, err := r.openFor(listenKey{next, net.JoinHostPort("127.0.0.1", fmt.Sprint(bound.Port())) + ":4"}, "127.0.0.1", int(bound.Port()), false); err != nil || got != bound {
+				key := listenKey{next, bound.String() + ":4"}
+				if got, err := r.openFor(key, host, int(bound.Port()), false); err != nil || got != bound {
 					t.Errorf("%s: %v, %v, want %v", next, got, err, bound)
 				}
 			})

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -57,7 +58,8 @@ func TestStopped(t *testing.T) {
 			if err := os.MkdirAll(s.DataDir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(filepath.Join(s.DataDir, join.KeyFile), []byte(newKey(t).String()), 0o644); err != nil {
+			path := filepath.Join(s.DataDir, join.KeyFile)
+			if err := errors.Join(os.WriteFile(path, []byte(newKey(t).String()), 0o600), os.Chmod(path, 0o644)); err != nil {
 				t.Fatal(err)
 			}
 		}, "key", "mode 0644", "chmod 600"},

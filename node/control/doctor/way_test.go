@@ -15,7 +15,8 @@ import (
 func open(t *testing.T, name string, key mux.Key) way {
 	t.Helper()
 	self := mux.Identity{ID: name + "-0", Name: name, Role: mux.RoleServer}
-	port, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Key: &key, Self: self})
+	// On 127.0.0.1, another package's test may have the UDP port of this number.
+	port, err := mux.Open(mux.Options{Bind: "127.0.0.79:0", Key: &key, Self: self})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,8 +58,9 @@ func TestFailuresAreCountedAsByTheCA(t *testing.T) {
 // TestAllowance compares what is tried with what Let's Encrypt takes: a bucket of five tokens, and another one every twelve minutes.
 func TestAllowance(t *testing.T) {
 	now, r, left, tried := time.Unix(1_800_000_000, 0), tries{}, float64(allowance), 0
+	random := rand.New(rand.NewPCG(1, 2))
 	for range 10_000 {
-		pause := time.Duration(rand.Int64N(int64(2 * refill)))
+		pause := time.Duration(random.Int64N(int64(2 * refill)))
 		now, left = now.Add(pause), min(allowance, left+pause.Minutes()/refill.Minutes())
 		if r.free(now, 0).After(now) {
 			if left > 1.1 {

@@ -54,16 +54,19 @@ func TestSite(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d %s", c.what, w.Code, got, c.status, c.want)
 		}
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", "127.0.0.80:0") // on 127.0.0.1, another package's test may take the port
 	if err != nil {
 		t.Fatal(err)
 	}
 	addr := ln.Addr().String()
 	ln.Close()
 	ctx, cancel := context.WithCancel(t.Context())
-	over := make(chan error)
+	over := make(chan error, 1)
 	go func() { over <- Site{Root: root}.Serve(ctx, addr) }()
 	for got := ""; got != "home"; {
+		if len(over) > 0 {
+			t.Fatal(<-over)
+		}
 		if resp, err := http.Get("http://" + addr); err == nil {
 			b, _ := io.ReadAll(resp.Body)
 			resp.Body.Close()
