@@ -134,7 +134,7 @@ func (r *run) send(ended <-chan struct{}) {
 		select {
 		case <-ended:
 			if !over {
-				over, end = true, max(end, due+r.Tail)
+				over, end = true, max(end, time.Since(r.begun)+r.Tail)
 			}
 		default:
 		}

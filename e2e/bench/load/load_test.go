@@ -2,6 +2,8 @@ package load
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -12,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // app answers as the benchmark's apps do, save where change says otherwise.
@@ -107,15 +111,21 @@ func answer(c net.Conn, n int) {
 
 // A server that takes a second request on a connection and closes it without a word: the request is sent once, and counts as lost.
 func TestNothingIsSentTwice(t *testing.T) {
+	reused, noteReuse := context.WithTimeout(t.Context(), time.Minute)
+	defer noteReuse()
 	addr, requests := raw(t, func(c net.Conn, r *bufio.Reader, requests *atomic.Int64) {
 		n, err := request(r, requests)
 		if err != nil {
 			return
 		}
 		answer(c, n)
-		_, _ = request(r, requests)
+		if _, err := request(r, requests); err == nil {
+			noteReuse()
+		}
 	})
-	rep, err := Run(options(addr, true))
+	o := options(addr, true)
+	o.Event = func() { <-reused.Done() }
+	rep, err := Run(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,11 +134,27 @@ func TestNothingIsSentTwice(t *testing.T) {
 	}
 }
 
+// cork holds back what is written, so that it arrives in one packet with the close.
+func cork(t *testing.T, c net.Conn) {
+	t.Helper()
+	raw, err := c.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	var refused error
+	err = raw.Control(func(fd uintptr) { refused = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, 1) })
+	if err := errors.Join(err, refused); err != nil {
+		t.Error(err)
+	}
+}
+
 // A server that closes an idle connection has said so before the next request: that one goes out on another connection, and nothing is lost.
 func TestClosedIdleConnectionIsNoFailure(t *testing.T) {
 	for _, clients := range []int{0, 4} {
 		addr, requests := raw(t, func(c net.Conn, r *bufio.Reader, requests *atomic.Int64) {
 			if n, err := request(r, requests); err == nil {
+				cork(t, c)
 				answer(c, n)
 			}
 		})
@@ -154,14 +180,16 @@ func TestClasses(t *testing.T) {
 		for _, err := request(r, requests); err == nil; _, err = request(r, requests) {
 		}
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", "127.0.0.78:0") // on 127.0.0.1, another package's test may take the port
 	if err != nil {
 		t.Fatal(err)
 	}
 	l.Close()
 	for _, c := range []struct{ addr, want string }{{closing, NewEOF}, {resetting, NewReset}, {silent, Timeout}, {l.Addr().String(), ConnectRefused}} {
 		o := options(c.addr, false)
-		o.Duration, o.Timeout = 10*time.Millisecond, 200*time.Millisecond
+		if o.Duration = 10 * time.Millisecond; c.want == Timeout {
+			o.Timeout = time.Second
+		}
 		rep, err := Run(o)
 		if err != nil {
 			t.Fatal(err)
