@@ -35,10 +35,11 @@ LONG   := $(patsubst %/suite_test.go,./%,$(wildcard e2e/long/*/suite_test.go))
 # packagesBut lists all packages but the given ones. Without -e, one package with an error would empty the list.
 packagesBut = $$($(GO) list -e ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(p:./%=%)$$'))
 
-# The slowest packages are named first, so that nobody waits for them alone at the end. The suites have no short tests to link.
+# The slowest packages come first, so that none runs alone at the end. They mostly wait, so those that compute are next.
+# The suites have no short tests to link.
 test: ## the short tests; needs no root and installs nothing
 	@$(TEST) -short -p 4 ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./cmd/meshnode/cli ./node/supervisor/nodeipc \
-	  $(call packagesBut,$(SUITES)); status=$$?; \
+	  ./e2e/arch ./mesh/... ./store/... $(call packagesBut,$(SUITES)); status=$$?; \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e but smoke$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
