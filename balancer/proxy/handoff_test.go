@@ -31,6 +31,7 @@ func TestHandedOffSocketIsTheWorkersAlone(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
 	hold := make(chan struct{})
+	defer close(hold)
 	n.workers(b.passing("w1", accepts, func(net.Conn) { <-hold }))
 	before := descriptors(t)
 	n.connect()
@@ -39,7 +40,6 @@ func TestHandedOffSocketIsTheWorkersAlone(t *testing.T) {
 	c := n.connect()
 	n.await("taken", func() bool { return n.srv.Stats().HandedOff == 2 })
 	n.await("at most 5 descriptors for two connections, clients and workers included", func() bool { return descriptors(t)-before <= 5 })
-	close(hold)
 	c.Close()
 }
 

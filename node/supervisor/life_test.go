@@ -201,22 +201,21 @@ func TestLeaveTree(t *testing.T) {
 	s := b.spec(1, "child daemon polite ready wait")
 	s.Account.LeaveTree = true
 	b.start(s, StartFirst)
-	b.ready(1)
+	worker := b.ready(1).PID
 	family := []int{pidLine(t, f), pidLine(t, f)}
 	b.sup.Stop("app", 0)
 	b.stopped()
 	for _, pid := range family {
 		if !alive(pid) {
-			t.Error("a process that was to be left alone was ended")
+			t.Fatal("a process that was to be left alone was ended")
 		}
 	}
 	for _, pid := range family { // by group, because a process in the middle of an exec shows no environment
-		if group, err := syscall.Getpgid(pid); err == nil {
+		if group, err := syscall.Getpgid(pid); err == nil && (group == worker || group == pid) {
 			send(t, -group, syscall.SIGKILL)
-			b.shows("end of the family", func() bool { return procfs.Ending(pid) })
 		}
 	}
-	procfs.KillRun(b.id + "/app/0#1")
+	b.shows("end of the family", func() bool { return len(procfs.Marked([]byte(procfs.RunVariable+"="+b.id+"/"), nil)) == 0 })
 }
 
 func TestVariablesOfTheApp(t *testing.T) {

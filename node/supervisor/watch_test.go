@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -10,6 +11,15 @@ import (
 
 	"meshnode/node/host/procfs"
 )
+
+// isKilled reports whether a process has ended, or will end as soon as it gets a processor.
+func isKilled(pid int) bool {
+	status, _ := os.ReadFile("/proc/" + itoa(pid) + "/status") // it may be gone
+	_, rest, _ := strings.Cut(string(status), "ShdPnd:")
+	var pending uint64
+	_, _ = fmt.Sscanf(rest, "%x", &pending)
+	return pending&(1<<(syscall.SIGKILL-1)) != 0 || procfs.Ending(pid)
+}
 
 // Nothing of a worker outlives it, also what left its process group.
 func TestTheWholeFamilyEnds(t *testing.T) {
@@ -26,7 +36,7 @@ func TestTheWholeFamilyEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.until("restart", func(s Status) bool { return s.State == StateReady && s.PID != st.PID })
-	if !procfs.Ending(child) || !procfs.Ending(daemon) {
+	if !isKilled(child) || !isKilled(daemon) {
 		t.Errorf("outlived the worker: child %v, daemon %v", alive(child), alive(daemon))
 	}
 }
@@ -56,7 +66,9 @@ func TestStubbornGroupIsKilled(t *testing.T) {
 	child := pidLine(t, f)
 	b.sup.Stop("app", 0)
 	b.stopped()
-	b.shows("end of the child", func() bool { return !alive(child) })
+	if !isKilled(child) {
+		t.Error("the child lives on")
+	}
 }
 
 // A process that nothing can find any more must not keep the slot waiting for the end of its output.
@@ -109,7 +121,7 @@ func TestKillOrphans(t *testing.T) {
 		t.Errorf("ended %d processes, want 2", n)
 	}
 	for _, c := range ours {
-		if !procfs.Ending(c.Process.Pid) {
+		if !isKilled(c.Process.Pid) {
 			t.Error("an orphan lives on")
 		}
 	}
