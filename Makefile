@@ -44,8 +44,8 @@ test: ## the short tests; needs no root and installs nothing
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 
-# These have no goroutines for the race detector to watch, and the first is thirty times slower with it.
-SERIAL := ./balancer/sim ./e2e/arch
+# These have no goroutines for the race detector to watch, and their simulations take minutes with it.
+SERIAL := ./balancer/sim ./e2e/arch ./node/cluster/deployment ./node/telemetry/slowness
 
 test-all: format ## all tests of CI; as root, and installs what they need
 	@status=0; left="$$(.ci/setup)" || status=1; \
@@ -55,7 +55,7 @@ test-all: format ## all tests of CI; as root, and installs what they need
 	  ./node/supervisor ./node/dataplane/certs $(call packagesBut,$(SUITES) ./e2e/smoke $(SERIAL)) && touch bin/units.passed; } | tee bin/units.log; \
 	$(TEST) -shuffle=on -timeout=$(TIMEOUT) $(SERIAL) || status=1; \
 	{ $(TEST) -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -p 1 -v ./e2e/smoke $(SUITES) && touch bin/suites.passed; } | tee bin/suites.log; \
-	{ set +x; } 2>/dev/null; [ -e bin/suites.passed ] || { status=1; .ci/failures bin/suites.log; }; \
+	{ set +x; } 2>/dev/null; .ci/skips bin/suites.log; [ -e bin/suites.passed ] || { status=1; .ci/failures bin/suites.log; }; \
 	[ -e bin/units.passed ] || { status=1; grep -E -A8 '^(--- FAIL|panic:|WARNING: DATA RACE)' bin/units.log; grep '^FAIL' bin/units.log; }; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	exit $$status
