@@ -183,11 +183,16 @@ func newBench(t *testing.T) *bench {
 		stop()
 		client.Close()
 		thread.Wait()
-		if left := procfs.Marked([]byte(procfs.RunVariable+"="+b.id+"/"), nil); len(left) > 0 {
+		if left := b.listProcesses(); len(left) > 0 {
 			t.Errorf("processes left behind: %v", left)
 		}
 	})
 	return b
+}
+
+// listProcesses returns the living processes of all the bench's workers.
+func (b *bench) listProcesses() []int {
+	return procfs.Marked([]byte(procfs.RunVariable+"="+b.id+"/"), nil)
 }
 
 // succeed hands all workers over to another supervisor, as at an upgrade. between is called while neither supervisor has them.
@@ -257,9 +262,17 @@ func (b *bench) within(limit time.Duration, what string, cond func() bool) {
 }
 
 // until waits for a status of slot 0, and returns it.
-func (b *bench) until(what string, ok func(Status) bool) (st Status) {
+func (b *bench) until(what string, ok func(Status) bool) Status {
 	b.t.Helper()
-	b.eventually(what, func() bool {
+	return b.untilWithin(limit, what, ok)
+}
+
+// slowStartLimit bounds the wait for a verdict on a slow start. A busy machine gives the worker twice its time.
+const slowStartLimit = 2*slowest + limit
+
+func (b *bench) untilWithin(limit time.Duration, what string, ok func(Status) bool) (st Status) {
+	b.t.Helper()
+	b.within(limit, what, func() bool {
 		all := b.sup.Status()
 		if len(all) > 0 {
 			st = all[0]

@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"meshnode/node/host/procfs"
 )
 
 // start counts of a worker are lines "start"; nothing else tells a restart that came too soon from one that did not come.
@@ -215,7 +213,7 @@ func TestLeaveTree(t *testing.T) {
 			send(t, -group, syscall.SIGKILL)
 		}
 	}
-	b.shows("end of the family", func() bool { return len(procfs.Marked([]byte(procfs.RunVariable+"="+b.id+"/"), nil)) == 0 })
+	b.shows("end of the family", func() bool { return len(b.listProcesses()) == 0 })
 }
 
 func TestVariablesOfTheApp(t *testing.T) {

@@ -231,10 +231,10 @@ func TestHealthCheckNeverPasses(t *testing.T) {
 	s.Times.Listen = 2 * time.Second
 	b.start(s, StartFirst)
 	// On a busy machine, the worker gets more time, or fails once before its first check.
-	want := regexp.MustCompile(`^meshnode: not ready after \d+s: its health check does not pass: GET /health is answered with 500 Internal`)
-	b.within(2*slowest+limit, "failure with the check's answer", func() bool {
-		all := b.sup.Status()
-		return len(all) > 0 && slices.ContainsFunc(all[0].Tail, want.MatchString)
+	want := regexp.MustCompile(`^meshnode: not ready after \d+s: its health check does not pass: ` +
+		`GET /health is answered with 500 Internal Server Error$`)
+	b.untilWithin(slowStartLimit, "failure with the check's answer", func(s Status) bool {
+		return s.State == StateBackoff && slices.ContainsFunc(s.Tail, want.MatchString)
 	})
 	if b.r.has("route app/0#1") {
 		t.Error("it was in the routing")

@@ -29,9 +29,7 @@ func TestSlowFirstStart(t *testing.T) {
 			defer f.Close()
 			b.start(of(b), StartFirst)
 			line(t, f, "begun")
-			const longest = 2*slowest + limit // a busy machine gives it twice its time
-			b.within(longest, "a word on it", func() bool { return b.sup.Status()[0].Late })
-			st := b.sup.Status()[0]
+			st := b.untilWithin(slowStartLimit, "a word on it", func(s Status) bool { return s.Late })
 			if st.State != StateStarting || !strings.HasPrefix(st.Error, "not ready after ") || !strings.Contains(st.Error, "left to go on") {
 				t.Errorf("status %+v", st)
 			}
@@ -53,8 +51,7 @@ func TestSuccessorThatNeverListens(t *testing.T) {
 	s := b.node(2, `setInterval(() => {}, 1000)`)
 	s.Times.Listen = 50 * time.Millisecond
 	b.start(s, StartFirst)
-	b.within(2*slowest+limit, "refusal", func() bool { return b.sup.Status()[0].Refused == 2 }) // a busy machine gives it twice its time
-	st := b.sup.Status()[0]
+	st := b.untilWithin(slowStartLimit, "refusal", func(s Status) bool { return s.Refused == 2 })
 	if st.PID != old.PID || st.State != StateReady {
 		t.Errorf("status %+v", st)
 	}

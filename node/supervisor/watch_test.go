@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -110,8 +111,7 @@ func TestKillOrphans(t *testing.T) {
 			_ = c.Wait()
 		})
 		b.shows("environment", func() bool { // Start returns before the kernel has set it up
-			environ, _ := os.ReadFile("/proc/" + itoa(c.Process.Pid) + "/environ")
-			return strings.Contains(string(environ), mark)
+			return slices.Contains(procfs.Marked([]byte(mark), nil), c.Process.Pid)
 		})
 		return c
 	}
