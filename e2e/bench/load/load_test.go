@@ -180,7 +180,7 @@ func TestClasses(t *testing.T) {
 		for _, err := request(r, requests); err == nil; _, err = request(r, requests) {
 		}
 	})
-	l, err := net.Listen("tcp", "127.0.0.78:0") // on 127.0.0.1, another package's test may take the port
+	l, err := net.Listen("tcp", "127.0.0.82:0") // on 127.0.0.1, another package's test may take the port
 	if err != nil {
 		t.Fatal(err)
 	}
