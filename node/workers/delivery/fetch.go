@@ -61,12 +61,25 @@ func (p *parcel) fetch(ctx context.Context, name bundle.Name) (bundle.Root, erro
 
 // wanted are the chunks that are still to come. Those who ask other servers take of them.
 type wanted struct {
+	depot  *bundle.Depot
+	absent map[bundle.Name]bool // absent had no file when the fetch began. The others have one that cannot be read.
+
 	mu      sync.Mutex
 	reserve []mesh.Member // reserve are the servers that are not being asked.
 	left    []bundle.Name
 	asked   int       // asked is how many somebody is being asked for (count).
 	last    time.Time // last is when the last one came.
 	why     error     // why is what a server said that could not give any.
+}
+
+// newWanted shuffles the chunks, so that servers that fetch the same have something for each other.
+func newWanted(depot *bundle.Depot, names []bundle.Name) *wanted {
+	w := &wanted{depot: depot, absent: make(map[bundle.Name]bool), left: slices.Clone(names), last: time.Now()}
+	rand.Shuffle(len(w.left), func(i, k int) { w.left[i], w.left[k] = w.left[k], w.left[i] })
+	for _, n := range depot.Missing(names) {
+		w.absent[n] = true
+	}
+	return w
 }
 
 // take returns chunks that were not asked for in vain; over is true when none is left at all.
@@ -88,6 +101,20 @@ func (w *wanted) take(lacked map[bundle.Name]bool) (some []bundle.Name, over boo
 	w.left = kept
 	w.asked += len(some)
 	return some, len(w.left)+w.asked == 0
+}
+
+// skipArrived leaves out the chunks that another fetch has brought meanwhile, and reports them to got. A new server fetches
+// the current release and the one that a rollback needs at the same time, and they share most chunks.
+func (w *wanted) skipArrived(names []bundle.Name, got func(bundle.Name)) (needed []bundle.Name) {
+	missing := w.depot.Missing(names)
+	for _, n := range names {
+		if !w.absent[n] || slices.Contains(missing, n) {
+			needed = append(needed, n)
+		} else if got != nil {
+			got(n)
+		}
+	}
+	return needed
 }
 
 // back returns the chunks of a take that did not come.
@@ -119,11 +146,9 @@ func (w *wanted) swap(m mesh.Member) mesh.Member {
 	return m
 }
 
-// get brings chunks here, from several servers at once. They are asked for in no order, so that servers that fetch the same have something for each other.
+// get brings chunks here, from several servers at once.
 func (d *Delivery) get(ctx context.Context, names []bundle.Name, got func(bundle.Name)) error {
-	names = append([]bundle.Name(nil), names...)
-	rand.Shuffle(len(names), func(i, k int) { names[i], names[k] = names[k], names[i] })
-	w := &wanted{left: names, last: time.Now()}
+	w := newWanted(d.depot, names)
 	sources := d.o.Cluster.Others()
 	rand.Shuffle(len(sources), func(i, k int) { sources[i], sources[k] = sources[k], sources[i] })
 	first := min(len(sources), maxSources)
@@ -154,7 +179,7 @@ func (d *Delivery) ask(ctx context.Context, m mesh.Member, w *wanted, got func(b
 			return
 		}
 		if len(some) > 0 {
-			lacking, err := d.receive(ctx, d.o.Cluster.Client(m), some, got)
+			lacking, err := d.receive(ctx, d.o.Cluster.Client(m), w.skipArrived(some, got), got)
 			w.back(some, lacking, err)
 			for _, n := range lacking {
 				lacked[n] = true
@@ -180,6 +205,9 @@ func (d *Delivery) ask(ctx context.Context, m mesh.Member, w *wanted, got func(b
 
 // receive asks a server once, keeps what it gives, and returns what it did not.
 func (d *Delivery) receive(ctx context.Context, client *api.Client, names []bundle.Name, got func(bundle.Name)) (lacking []bundle.Name, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	answer, err := api.Ask(ctx, client, api.OpChunks, api.ChunkNames{Names: texts(names)})
