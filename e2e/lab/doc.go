@@ -3,7 +3,7 @@
 // A host is a network namespace with an address of its own. What joins them is the kernel's bridge (New), a switch with cables that delay,
 // lose and cut (NewWired), or a router, so that each host has one neighbour and there may be many (NewRouted). Where namespaces are not
 // allowed (no root), a host of New is a loopback address, and the lab says so; the others skip their tests. The lab makes its namespaces,
-// names them by its process, and removes them; it sends traffic to no other address.
+// names them by its process, and removes them, also those of an interrupted run; it sends traffic to no other address.
 //
 // Concurrency: a Lab and its hosts may be used from several goroutines of one test.
 //

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -67,6 +68,9 @@ func New(t testing.TB, n int) *Lab {
 func build(t testing.TB, n int, of func(*Lab) fabric) *Lab {
 	t.Helper()
 	l := &Lab{t: t, id: int(number.Add(1)), dir: t.TempDir()}
+	if socket := filepath.Join(l.dir, "h1", "meshnode.sock"); len(socket) >= len(syscall.RawSockaddrUnix{}.Path) {
+		t.Fatalf("the path %s is too long for a Unix socket; set TMPDIR to a shorter one", socket)
+	}
 	key, err := exec.Command(Binary(t), "keygen").Output()
 	if err != nil {
 		t.Fatalf("keygen: %v", err)

@@ -133,7 +133,7 @@ func startAs(t *testing.T, kind int, cmd *exec.Cmd, reply func(Query) Reply) *wo
 	}
 	cmd.Env = append(cmd.Env, w.fam.Environ()...)
 	cmd.Env = append(cmd.Env, "MESHNODE_WORKER=test/0", "NODE_OPTIONS="+NodeOptions("", preload))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // Ctrl-C does not reach its group
 	errs, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
 		t.Fatal(err)
