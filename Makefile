@@ -40,7 +40,7 @@ packagesBut = $$($(GO) list -e ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(
 test: ## the short tests; needs no root and installs nothing
 	@$(TEST) -short -p 4 ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./cmd/meshnode/cli ./node/supervisor/nodeipc \
 	  ./e2e/arch ./mesh/... ./store/... $(call packagesBut,$(SUITES)); status=$$?; \
-	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e but smoke$$(command -v node >/dev/null || \
+	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 
@@ -63,7 +63,7 @@ test-all: format ## all tests of CI; as root, and installs what they need
 suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
   run make test, make test-all, or one of: $(addprefix test-,$(sort packages $(notdir $(SUITES) $(LONG))))))
 
-test-%: ## one suite at full size, as root; takes ONLY=regexp and ARGS=flags
+test-%: ## one suite at full size, as root; installs as test-all does, and records results; takes ONLY=regexp and ARGS=flags
 	@only='$(value ONLY)'; sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' $(addsuffix /*_test.go,$(call suiteFolders,$*)) | \
 	  grep -qE "$${only%%/*}" || { echo "no test of the suite $* matches ONLY=$$only" >&2; exit 1; }
 	-@.ci/setup
