@@ -157,9 +157,10 @@ func otherKey(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	took := time.Since(begun)
 	close(done)
 	clients.Wait()
-	suite.Measured(t, 59, "%d new keys in %.1f s, beside %d requests", times, took.Seconds(), served.Load())
 	if after := suite.PidsOf(t, nodes[1]); !maps.Equal(before, after) {
 		t.Errorf("workers were replaced: %v, then %v", before, after)
+	} else if !t.Failed() {
+		suite.Measured(t, 59, "%d new keys in %.1f s; none of %d requests failed", times, took.Seconds(), served.Load())
 	}
 	nodes[1].Must("reload", "web")                           // new workers open the secret variable with the new key
 	late := l.AddHost().Start("-join", l.Host(1).IP+":7946") // with the old key

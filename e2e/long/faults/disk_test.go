@@ -118,6 +118,7 @@ func traced(pid int) error {
 }
 
 func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
+	var longestGap, slowestHealing time.Duration
 	for _, who := range []string{"follower", "leader", "follower, no reserve", "leader, no reserve"} {
 		leader, others := leads(t, nodes)
 		victim, asked, usedUp := leader, others[1], strings.HasSuffix(who, "reserve")
@@ -173,9 +174,10 @@ func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		if gap > 6*time.Second {
 			t.Errorf("%s: a change took %v", who, gap)
 		}
-		t.Log("status:", said)
-		suite.Measured(t, 25, "%s: %.1f s, heals in %.1f s", who, gap.Seconds(), healed.Seconds())
+		t.Logf("%s: a change took %v, healed in %v; status: %s", who, gap, healed, said)
+		longestGap, slowestHealing = max(longestGap, gap), max(slowestHealing, healed)
 	}
+	suite.Measured(t, 25, "a change took at most %.1f s; healed in at most %.1f s", longestGap.Seconds(), slowestHealing.Seconds())
 }
 
 // removeReserve frees the room that a server has allocated in and behind its Raft log, as a thousand changes on a full disk would use it.

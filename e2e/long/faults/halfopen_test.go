@@ -224,6 +224,7 @@ func TestHalfOpenClients(t *testing.T) {
 	const status = "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
 	sock := filepath.Join(n.Dir, "meshnode.sock")
 	direct, relayed := ask{"tcp", n.IP + ":3000", get}, ask{"tcp", door.IP + ":3000", get}
+	var worst siegeResult
 	for _, e := range []ear{
 		{"an app's port", n, "tcp", n.IP + ":3000", 10000, direct, true},
 		{"an app's port, relayed", door, "tcp", door.IP + ":3000", 7000, relayed, true}, // two descriptors each, of 20,000
@@ -231,9 +232,19 @@ func TestHalfOpenClients(t *testing.T) {
 		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health}, false},
 		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, status}, false},
 	} {
-		t.Run(e.name, func(t *testing.T) { siege(t, l, e, hosts) })
+		t.Run(e.name, func(t *testing.T) {
+			r := siege(t, l, e, hosts)
+			if worst.arriving = max(worst.arriving, r.arriving); r.besieged > worst.besieged {
+				worst.besieged, worst.quiet = r.besieged, r.quiet
+			}
+		})
 	}
+	suite.Measured(t, 60, "p99 %.0f ms at the slowest listener (quiet %.0f ms); up to %.0f ms while they arrive",
+		worst.besieged.Seconds()*1e3, worst.quiet.Seconds()*1e3, worst.arriving.Seconds()*1e3)
 }
+
+// siegeResult has the p99 of honest requests without half-open clients, while those arrive, and afterwards.
+type siegeResult struct{ quiet, arriving, besieged time.Duration }
 
 // manyAddresses gives the client's place more addresses.
 func manyAddresses(t *testing.T, l *lab.Lab) []netip.Addr {
@@ -278,7 +289,7 @@ func awaitClosed(t *testing.T, n *lab.Node, idle lab.Usage) {
 	})
 }
 
-func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
+func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) siegeResult {
 	const spell = 3 * time.Second
 	var quiet, quietP99s, arriving, hostile []time.Duration
 	var failed, lost []error
@@ -339,9 +350,5 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) {
 	t.Logf("%s: %d half-open clients from %d addresses, junk and lone SYNs besides: %d of %d honest requests failed, "+
 		"p99 %.1f ms beside %.1f ms quiet (%.1f ms while they come, 1,000 a second); the server has %d descriptors and %d MB more then",
 		e.name, opened, len(hosts), len(failed), len(quiet)+len(arriving)+len(hostile)+len(failed), b.Seconds()*1e3, a.Seconds()*1e3, p99(arriving).Seconds()*1e3, most.Files-idle.Files, (most.RSS-idle.RSS)>>20)
-	result := fmt.Sprintf("%s: %.0f ms (quiet %.0f)", e.name, b.Seconds()*1e3, a.Seconds()*1e3)
-	if e.relayed {
-		result += fmt.Sprintf(", %.0f on arrival", p99(arriving).Seconds()*1e3)
-	}
-	suite.Measured(t, 60, "%s", result)
+	return siegeResult{quiet: a, arriving: p99(arriving), besieged: b}
 }

@@ -56,9 +56,10 @@ func idle(t *testing.T, count int, args ...string) {
 	t.Logf("%s: %d held, %d failed; on both servers together %.1f KB and %.2f descriptors each of the node's own; "+
 		"p99 of new ones %.1f ms beside %.1f ms before, %d of %d failed",
 		t.Name(), len(held), len(failed), bytes/1024, files, busy.P99, calm.P99, busy.Failed, busy.Sent)
-	suite.Measured(t, 43, "%d in mode %s: %.1f KB and %.1f descriptors each, p99 %.0f ms (before %.0f)",
-		len(held), path.Base(t.Name()), bytes/1024, files, busy.P99, calm.P99)
-	if most := max(onFirst, after.Files-before.Files-onFirst); bytes > 10<<10 || most > 2*len(held) {
+	most := max(onFirst, after.Files-before.Files-onFirst)
+	suite.Measured(t, 43, "mode %s: %.1f KB, %.1f descriptors, p99 %.0f ms (before %.0f)",
+		path.Base(t.Name()), bytes/1024, float64(most)/float64(len(held)), busy.P99, calm.P99)
+	if bytes > 10<<10 || most > 2*len(held) {
 		t.Errorf("each of %d connections costs %.0f bytes, and one server needs %d descriptors", len(held), bytes, most)
 	}
 	if len(failed) > 0 {
