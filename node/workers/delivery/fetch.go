@@ -62,7 +62,7 @@ func (p *parcel) fetch(ctx context.Context, name bundle.Name) (bundle.Root, erro
 // wanted are the chunks that are still to come. Those who ask other servers take of them.
 type wanted struct {
 	depot  *bundle.Depot
-	absent map[bundle.Name]bool // absent had no file when the fetch began. The others have one that cannot be read.
+	absent map[bundle.Name]bool // absent had no file when the fetch began. The others are fetched in any case: theirs may be unreadable.
 
 	mu      sync.Mutex
 	reserve []mesh.Member // reserve are the servers that are not being asked.
