@@ -23,7 +23,7 @@ type routing struct {
 
 // sources limits what may answer a request.
 type sources struct {
-	fileOnly *http1.Refusal // what a guard answers unless a file does; nil = workers may answer
+	fileOnly *http1.Refusal // the answer unless a file has one, as that of a guard; nil = workers may answer
 	noFiles  bool           // the file for this path has guards that the request has not passed
 }
 
@@ -67,8 +67,12 @@ func (c *client) findSite(r *http1.Request, m *routing) *http1.Refusal {
 			m.port, _ = strconv.Atoi(string(port))
 		}
 		m.sources.noFiles = m.site != nil && m.site.Files != nil && field(&r.Head, fieldNoFiles) != nil
-		if m.site == nil || !m.client.IsValid() {
+		if !m.client.IsValid() {
 			return noWorkerHere()
+		}
+		if m.site == nil {
+			// This server has just started, or its configuration lags. It declines as if it had no worker, so the peer tries again.
+			m.site, m.sources.fileOnly = new(Site), noWorkerHere()
 		}
 		return nil
 	}
