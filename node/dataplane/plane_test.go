@@ -76,6 +76,7 @@ func TestPlane(t *testing.T) {
 		"MarkedWorkerIsNotDrained":            testMarkedWorkerIsNotDrained,
 		"SiteServesByItsRules":                testSiteServesByItsRules,
 		"SiteCarriesTheAppsSettings":          testSiteCarriesTheAppsSettings,
+		"SitePortsOpenWithTheirGate":          testSitePortsOpenWithTheirGate,
 		"PassthroughHostsAndOwnPorts":         testPassthroughHostsAndOwnPorts,
 		"ClosedSitePortWarns":                 testClosedSitePortWarns,
 		"WorkerThatSpeaksTLSIsWarnedOf":       testWorkerThatSpeaksTLSIsWarnedOf,

@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -135,6 +136,23 @@ func testPassthroughHostsAndOwnPorts(t *testing.T, p *testPlane) {
 	p.cluster.Draining.Store(true)
 	p.requests.follow()
 	check(t, "ports while draining", p.openPorts(""), 0)
+}
+
+// After an upgrade, clients wait at the ports already, and an app's first listener can open those before followApps has set the gates.
+func testSitePortsOpenWithTheirGate(t *testing.T, p *testPlane) {
+	app := siteApp("web", spec.Web{Hosts: []string{"a.test"}, TLS: spec.TLSOff})
+	app.Clients.ProxyProtocol = []string{spec.AllAddresses}
+	p.put(app)
+	p.routes.learns("web")
+	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", p.http.String())
+	must(t, err)
+	defer c.Close()
+	must(t, c.SetDeadline(time.Now().Add(time.Minute)))
+	_, err = io.WriteString(c, "PROXY TCP4 192.0.2.1 192.0.2.2 1000 80\r\nGET / HTTP/1.1\r\nHost: other.test\r\n\r\n")
+	must(t, err)
+	status, err := bufio.NewReader(c).ReadString('\n')
+	must(t, err)
+	check(t, "answer behind a PROXY header", status, "HTTP/1.1 404 Not Found\r\n")
 }
 
 func testClosedSitePortWarns(t *testing.T, p *testPlane) {
