@@ -34,6 +34,9 @@ func state(t *testing.T, nodes []*lab.Node) string {
 			t.Fatal(err)
 		}
 		for _, m := range s.Members {
+			if m.Status == "left" {
+				m.AppliedIndex = 0 // each server forgets a former member's last report in its own time
+			}
 			all = append(all, []any{m.Node, m.Addr, m.Status, m.Role, m.Version, m.AppliedIndex})
 		}
 		all = append(all, s.Cluster, s.Leader, s.Quorum, s.Index, s.Settings, slices.Collect(func(yield func(string) bool) {
