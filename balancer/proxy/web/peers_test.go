@@ -55,35 +55,77 @@ func (p rawPeer) Peer(context.Context, string) (relay.Side, error) {
 	return relay.Side{FD: fd}, nil
 }
 
-// A peer resets the stream after it has declined a request whose body it has not read. The next request on it would be lost.
-func TestStreamIsNotReusedAfterADeclineThatEndsIt(t *testing.T) {
-	peer, entry := newSite(t, "peer"), newSite(t, "entry")
-	stream := connectNarrowly(t, peer, "entry")
-	fmt.Fprintf(stream, "POST / HTTP/1.1\r\nHost: x\r\n%s: shop\r\n%s: 127.0.0.1:1\r\nContent-Length: 4\r\n\r\nbo", fieldSite, fieldClient)
-	decline, _ := io.ReadAll(stream) // ends with the reset
-
+// fakePeers gives the site peers whose streams the test accepts. accept returns the next one, and the request on it.
+func fakePeers(t *testing.T, entry *site, names ...string) (accept func() (*net.TCPConn, *http.Request)) {
+	t.Helper()
 	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	entry.e.shards[0].loop.Run(func() { entry.e.o.Ways = rawPeer{entry, netip.MustParseAddrPort(ln.Addr().String())} })
-	entry.bal.SetLink("peer", true)
-	entry.bal.Picker("shop").SetReport("peer", balancer.Report{Ready: 1}, time.Now())
-	fmt.Fprint(connectNarrowly(t, entry, ""), "GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n")
+	t.Cleanup(func() { ln.Close() })
 	_ = ln.SetDeadline(time.Now().Add(limit))
-	c, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
+	entry.e.shards[0].loop.Run(func() { entry.e.o.Ways = rawPeer{entry, netip.MustParseAddrPort(ln.Addr().String())} })
+	for _, name := range names {
+		entry.bal.SetLink(name, true)
+		entry.bal.Picker("shop").SetReport(name, balancer.Report{Ready: 1}, time.Now())
 	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(limit))
-	in := bufio.NewReader(c)
-	if _, err := http.ReadRequest(in); err != nil {
-		t.Fatal(err)
+	return func() (*net.TCPConn, *http.Request) {
+		t.Helper()
+		c, err := ln.AcceptTCP()
+		if err != nil {
+			t.Fatal("no request has reached a peer: ", err)
+		}
+		t.Cleanup(func() { c.Close() })
+		_ = c.SetDeadline(time.Now().Add(limit))
+		r, err := http.ReadRequest(bufio.NewReader(c))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c, r
 	}
-	_, _ = c.Write(decline)
-	if _, err := in.ReadByte(); !errors.Is(err, io.EOF) {
+}
+
+// declineWithUnreadBody returns what a server without workers answers to a peer whose body is on its way.
+func declineWithUnreadBody(t *testing.T) []byte {
+	t.Helper()
+	stream := connectNarrowly(t, newSite(t, "peer"), "entry")
+	fmt.Fprintf(stream, "POST / HTTP/1.1\r\nHost: x\r\n%s: shop\r\n%s: 127.0.0.1:1\r\nContent-Length: 4\r\n\r\nbo", fieldSite, fieldClient)
+	decline, _ := io.ReadAll(stream) // ends with the reset
+	return decline
+}
+
+// A peer resets the stream after it has declined a request whose body it has not read. The next request on it would be lost.
+func TestStreamIsNotReusedAfterADeclineThatEndsIt(t *testing.T) {
+	decline, entry := declineWithUnreadBody(t), newSite(t, "entry")
+	accept := fakePeers(t, entry, "peer")
+	fmt.Fprint(connectNarrowly(t, entry, ""), "GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n")
+	stream, _ := accept()
+	_, _ = stream.Write(decline)
+	if _, err := stream.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("after %q the stream is not closed (%v)", decline, err)
+	}
+}
+
+// A peer asks for the body, loses its worker, declines and resets the stream, all before the body is sent.
+func TestRequestIsPlacedAgainAfterADeclineBehindContinue(t *testing.T) {
+	const askForBody = "HTTP/1.1 100 Continue\r\n" + fieldWaits + ": 1\r\n\r\n"
+	decline, entry := declineWithUnreadBody(t), newSite(t, "entry")
+	accept := fakePeers(t, entry, "a", "b")
+	client := connectNarrowly(t, entry, "")
+	fmt.Fprint(client, "POST / HTTP/1.0\r\nHost: shop.test\r\nContent-Length: 4\r\n\r\nbo")
+	first, _ := accept()
+	entry.e.shards[0].loop.Run(func() { // in the loop, so that the server reads nothing before the reset
+		fmt.Fprintf(first, "%s%s", askForBody, decline)
+		_ = first.SetLinger(0)
+		first.Close()
+	})
+
+	second, request := accept()
+	fmt.Fprint(second, askForBody)
+	fmt.Fprint(client, "dy")
+	body, _ := io.ReadAll(request.Body)
+	fmt.Fprintf(second, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	if got, _ := io.ReadAll(client); !strings.HasPrefix(string(got), "HTTP/1.1 200 ") || !strings.HasSuffix(string(got), "\r\nbody") {
+		t.Errorf("got %q, want the second peer's answer to the whole body", got)
 	}
 }
