@@ -36,6 +36,17 @@ func TestEnterGivesBothSlotsBack(t *testing.T) {
 	}
 }
 
+// Steer and SetGates look a gate up, which creates it, and may do so just before the first listener opens.
+func TestInitGateSetsAGateThatWasOnlyLookedUp(t *testing.T) {
+	s := new(Server)
+	s.gates.of(app)
+	s.InitGate(app, Gate{Connections: 1})
+	client := netip.MustParseAddr("127.0.0.1")
+	if first, second := Enter(s, app, client), Enter(s, app, client); first == nil || second != nil {
+		t.Error("want one connection to be let in, and the next to be refused")
+	}
+}
+
 func TestGateStatsAddEveryField(t *testing.T) {
 	one := GateStats{1, 2, 3, 4, 5, 6, 7}
 	sum := one

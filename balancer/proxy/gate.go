@@ -61,6 +61,8 @@ func (s *GateStats) add(o GateStats) {
 
 // gates are the gates of all apps.
 type gates struct {
+	unset Gate // stays empty; its address marks a gate that nobody has set yet
+
 	mu   sync.Mutex // guards all below
 	all  map[string]*gate
 	gone GateStats // of gates that are no more
@@ -76,13 +78,10 @@ type gate struct {
 }
 
 // InitGate sets the gate of an app that has none yet.
-func (s *Server) InitGate(app string, g Gate) { s.gates.init(app, g) }
+func (s *Server) InitGate(app string, g Gate) { s.gates.of(app).set.CompareAndSwap(&s.gates.unset, &g) }
 
 // of returns an app's gate, which is made if there is none.
-func (g *gates) of(app string) *gate { return g.init(app, Gate{}) }
-
-// init returns an app's gate, which is made as given if there is none.
-func (g *gates) init(app string, first Gate) *gate {
+func (g *gates) of(app string) *gate {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.all == nil {
@@ -91,8 +90,7 @@ func (g *gates) init(app string, first Gate) *gate {
 	out := g.all[app]
 	if out == nil {
 		out = &gate{clients: make(map[netip.Addr]int)}
-		set := first // so that only here one is made
-		out.set.Store(&set)
+		out.set.Store(&g.unset)
 		g.all[app] = out
 	}
 	return out
@@ -111,7 +109,7 @@ func (s *Server) SetGates(want map[string]Gate) {
 		if _, ok := want[app]; ok {
 			return false
 		}
-		g.set.Store(&Gate{})
+		g.set.Store(&s.gates.unset)
 		st := g.read()
 		if st.Open > 0 {
 			return false

@@ -35,6 +35,23 @@ type testPlane struct {
 	t           *testing.T
 	changes     int // calls of Options.Changed
 	http, https netip.AddrPort
+	kept        keptSocket
+}
+
+// keptSocket hands the next listener a socket of the process before an upgrade, and calls opened once that listener accepts.
+type keptSocket struct {
+	forgetful
+	fd     int
+	opened func()
+}
+
+func (k *keptSocket) Take(string, string) (int, bool) { return k.fd, k.opened != nil }
+
+func (k *keptSocket) Hold(string, string, int) {
+	if opened := k.opened; opened != nil {
+		k.opened = nil
+		opened()
+	}
 }
 
 func must(t *testing.T, err error) {
@@ -102,7 +119,7 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 			Challenge: func(string, string) (string, bool) { return "", false }}}
 	p.o.Settings.AppBind = "127.0.0.1"
 	p.Balancer = balancer.New("h1")
-	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, Relay: carrier, Requests: p.requests, Logger: log})
+	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, Relay: carrier, Requests: p.requests, Logger: log, Keep: &tp.kept})
 	p.Datagrams = datagram.New(datagram.Options{Picker: p.Balancer.Picker, Keep: forgetful{}, Logger: log, Floating: p.floatingIPs,
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
 	p.Loads.plane = p

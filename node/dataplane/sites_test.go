@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"meshnode/balancer/proxy"
 	"meshnode/balancer/proxy/web"
 	"meshnode/node/api"
@@ -143,15 +145,23 @@ func testSitePortsOpenWithTheirGate(t *testing.T, p *testPlane) {
 	app := siteApp("web", spec.Web{Hosts: []string{"a.test"}, TLS: spec.TLSOff})
 	app.Clients.ProxyProtocol = []string{spec.AllAddresses}
 	p.put(app)
-	p.routes.learns("web")
-	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", p.http.String())
+	p.Proxy.Unlisten("", keyWeb)
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	must(t, err)
+	defer ln.Close()
+	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", ln.Addr().String())
 	must(t, err)
 	defer c.Close()
 	must(t, c.SetDeadline(time.Now().Add(time.Minute)))
 	_, err = io.WriteString(c, "PROXY TCP4 192.0.2.1 192.0.2.2 1000 80\r\nGET / HTTP/1.1\r\nHost: other.test\r\n\r\n")
 	must(t, err)
-	status, err := bufio.NewReader(c).ReadString('\n')
+	raw, err := ln.SyscallConn()
 	must(t, err)
+	must(t, raw.Control(func(fd uintptr) { p.kept.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }))
+	must(t, err)
+	var status string
+	p.kept.opened = func() { status, _ = bufio.NewReader(c).ReadString('\n') } // before anything that follows the opening
+	p.routes.learns("web")
 	check(t, "answer behind a PROXY header", status, "HTTP/1.1 404 Not Found\r\n")
 }
 
