@@ -132,6 +132,27 @@ func TestRosterTellsLeftFromFailed(t *testing.T) {
 	}
 }
 
+// After a partition, each side finds the other again only by dialing these addresses.
+func TestRosterListsFailedMembersForReconnecting(t *testing.T) {
+	r := newRoster("me")
+	add := func(name, addr, cluster string, alive bool) Member {
+		m := member(name, 0)
+		m.Addr, m.Cluster = addr, cluster
+		r.apply(change{m, alive}, at(1))
+		return m
+	}
+	add("me", "10.0.0.1:1", "ours", true)
+	add("failed", "10.0.0.2:1", "ours", false)
+	r.heed(originOf(add("left", "10.0.0.3:1", "ours", false)), at(1))
+	add("replaced", "10.0.0.4:1", "ours", false)
+	add("replacement", "10.0.0.4:1", "ours", true)
+	add("foreign", "10.0.0.5:1", "theirs", false)
+	r.assess(at(2))
+	if got, want := r.lost("ours"), []string{"10.0.0.2:1"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestRosterForgetsAfterADay(t *testing.T) {
 	r := newRoster("me")
 	r.apply(change{member("me", 0), true}, at(0))
