@@ -52,7 +52,7 @@ func TestInterruptedDeploys(t *testing.T) {
 	p.Release("0", 0)
 	begun := time.Now()
 	p.Release("1", 0)
-	usual, random, stable, outcomes := time.Since(begun), rand.New(rand.NewPCG(47, 1)), "1", make(map[string]int)
+	usual, random, possible, outcomes := time.Since(begun), rand.New(rand.NewPCG(47, 1)), []string{"1"}, make(map[string]int)
 	for i := range *interruptions {
 		version := fmt.Sprint(i + 2)
 		if i%5 == 4 {
@@ -61,8 +61,8 @@ func TestInterruptedDeploys(t *testing.T) {
 		p.Write("VERSION", version)
 		victim := interrupt(p, nodes, random, time.Duration(random.Int64N(int64(usual))))
 		now := settledVersion(p, nodes)
-		if now != stable && (now != version || strings.Contains(now, "breaks")) {
-			t.Fatalf("deploy %s after %s, %s killed: the apps run %s", version, stable, victim, now)
+		if (now != version && !slices.Contains(possible, now)) || strings.Contains(now, "breaks") {
+			t.Fatalf("deploy %s after %v, %s killed: the apps run %s", version, possible, victim, now)
 		}
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", psql+` -c "select version from runs order by 1"`).Output()
 		if runs := strings.Fields(string(out)); err != nil || !slices.Contains(runs, now) ||
@@ -71,9 +71,18 @@ func TestInterruptedDeploys(t *testing.T) {
 		}
 		outcomes[fmt.Sprint(victim, " killed, deployed: ", now == version)]++
 		t.Logf("deploy %s, %s killed: all run %s", version, victim, now)
-		stable = now
+		possible = possibleVersions(now, version, victim)
 	}
 	t.Logf("%d deploys of %s each: %v", *interruptions, usual.Round(100*time.Millisecond), outcomes)
+}
+
+// possibleVersions lists what the apps may run before the next deploy takes effect. A killed command may have sent its request just
+// before. The server can then commit it after the cluster has looked at rest, and refuse the next deploy while that one is open.
+func possibleVersions(running, deployed, victim string) []string {
+	if victim == "command" {
+		return []string{running, deployed}
+	}
+	return []string{running}
 }
 
 // interrupt begins a deploy and kills something after a while. A server is started again at once.
