@@ -30,6 +30,7 @@ r = c.post("/upload", content=open("medium", "rb").read())
 print(r.http_version, r.text, len(c.get("/big").content))`
 
 func TestHTTP2Clients(t *testing.T) {
+	needClients(t, "curl", "nghttp", "httpx", "chromium")
 	s := suite.NewTLSSite(t, lab.New(t, 2), "browser.js", "-max-body", "64M", "-protocol", "http", "-access-log")
 	fixture.RunShell(t, s.Dir, "truncate -s 20M medium && truncate -s 70M large")
 	const curl = `curl -skS --noproxy '*' -w ' %{http_version} %{http_code}' `

@@ -23,6 +23,7 @@ public class Upload {
 
 // These clients read the answer only when they have sent the whole body.
 func TestHTTP2RefusedUploads(t *testing.T) {
+	needClients(t, "java", "httpx")
 	s := suite.NewTLSSite(t, lab.New(t, 1), "browser.js", "-max-body", "1M")
 	n := s.Nodes[0]
 	fixture.WriteFile(t, filepath.Join(s.Dir, "Upload.java"), javaUpload)
@@ -41,6 +42,7 @@ print(r.http_version, r.status_code)' https://` + n.IP + "/upload": "HTTP/2 413\
 
 // Chromium sends a WebSocket on the connection of the page if the certificate covers both hosts.
 func TestHTTP2WebSocketToASiteWithItsOwnTLS(t *testing.T) {
+	needClients(t, "chromium")
 	l := lab.New(t, 1)
 	n := suite.NewTLSCluster(t, l).Nodes[0]
 	dir := fixture.WriteFiles(t, map[string]string{
