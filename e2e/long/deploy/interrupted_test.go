@@ -37,7 +37,8 @@ func startPostgres(t *testing.T) (psql string) {
 }
 
 // Deploys of four apps and a migration are interrupted at a random moment: the command, the leader or another server is killed. Each ends
-// with all apps on one version, whose migration has been committed, and no migration is committed twice.
+// with all apps on one version, whose migration has been committed, and no migration is committed twice. A deploy whose
+// command reports success is that version.
 func TestInterruptedDeploys(t *testing.T) {
 	lab.NeedNode(t)
 	psql, l := startPostgres(t), lab.New(t, 3)
@@ -59,17 +60,17 @@ func TestInterruptedDeploys(t *testing.T) {
 			version += fmt.Sprint("-breaks-app", random.IntN(2))
 		}
 		p.Write("VERSION", version)
-		victim := interrupt(p, nodes, random, time.Duration(random.Int64N(int64(usual))))
+		victim, succeeded := interrupt(p, nodes, random, time.Duration(random.Int64N(int64(usual))))
 		now := settledVersion(p, nodes)
-		if (now != version && !slices.Contains(possible, now)) || strings.Contains(now, "breaks") {
-			t.Fatalf("deploy %s after %v, %s killed: the apps run %s", version, possible, victim, now)
+		if (now != version && (succeeded || !slices.Contains(possible, now))) || strings.Contains(now, "breaks") {
+			t.Fatalf("deploy %s after %v, %s killed, success reported: %t: the apps run %s", version, possible, victim, succeeded, now)
 		}
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", psql+` -c "select version from runs order by 1"`).Output()
 		if runs := strings.Fields(string(out)); err != nil || !slices.Contains(runs, now) ||
 			len(slices.Compact(slices.Clone(runs))) != len(runs) {
 			t.Fatalf("deploy %s, %s killed: the apps run %s, and the migrations are %v: %v", version, victim, now, runs, err)
 		}
-		outcomes[fmt.Sprint(victim, " killed, deployed: ", now == version)]++
+		outcomes[fmt.Sprint(victim, " killed, deployed: ", now == version, ", success reported: ", succeeded)]++
 		t.Logf("deploy %s, %s killed: all run %s", version, victim, now)
 		possible = possibleVersions(now, version, victim)
 	}
@@ -85,8 +86,9 @@ func possibleVersions(running, deployed, victim string) []string {
 	return []string{running}
 }
 
-// interrupt begins a deploy and kills something after a while. A server is started again at once.
-func interrupt(p *project.Project, nodes []*lab.Node, random *rand.Rand, after time.Duration) (victim string) {
+// interrupt begins a deploy and kills something after a while. A server is started again at once. It also returns whether the command
+// exited with 0.
+func interrupt(p *project.Project, nodes []*lab.Node, random *rand.Rand, after time.Duration) (victim string, succeeded bool) {
 	leader, others := suite.LeaderOf(p.T, nodes)
 	command := exec.Command(lab.PortableClient(p.T), "deploy", "-settle", "0", "-data-dir", nodes[random.IntN(len(nodes))].Dir, p.Dir)
 	if err := command.Start(); err != nil {
@@ -100,8 +102,7 @@ func interrupt(p *project.Project, nodes []*lab.Node, random *rand.Rand, after t
 		killed[victim].Kill()
 		killed[victim].Restart()
 	}
-	_ = command.Wait() // what counts is the cluster's state
-	return victim
+	return victim, command.Wait() == nil
 }
 
 // settledVersion waits until no deployment is open and all workers are ready, and returns the one version that they answer with.
