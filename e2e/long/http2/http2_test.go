@@ -29,37 +29,47 @@ c = httpx.Client(http2=True, verify=False, trust_env=False, timeout=60, base_url
 r = c.post("/upload", content=open("medium", "rb").read())
 print(r.http_version, r.text, len(c.get("/big").content))`
 
+// Each client is a subtest, so that a missing one skips only its own cases.
 func TestHTTP2Clients(t *testing.T) {
-	needClients(t, "curl", "nghttp", "httpx", "chromium")
 	s := suite.NewTLSSite(t, lab.New(t, 2), "browser.js", "-max-body", "64M", "-protocol", "http", "-access-log")
 	fixture.RunShell(t, s.Dir, "truncate -s 20M medium && truncate -s 70M large")
 	const curl = `curl -skS --noproxy '*' -w ' %{http_version} %{http_code}' `
-	for _, n := range s.Nodes {
-		for _, c := range []struct{ line, want string }{
-			{"h2load -c4 -m250 -n4000 https://$IP/", "4000 succeeded"},
-			{"h2load -c2 -m50 -n200 -w16 -W16 https://$IP/big", "200 succeeded"},
-			{curl + "-T medium https://$IP/upload", "20971520 2 200"},
-			{curl + "--tls-max 1.2 -T - https://$IP/upload <medium", "20971520 2 200"},
-			{curl + "-T large https://$IP/upload", " 2 413"},
-			{curl + "-I https://$IP/big", " 2 200"},
-			{curl + "--http2-prior-knowledge http://$IP:3000/", " 2 200"},
-			{"nghttp --padding 200 -c 0 --expect-continue -d medium https://$IP/upload", "20971520"},
-			{"node -e '" + nodeHTTP2Client + "'", "20971520"},
-			{"/usr/bin/python3 -c '" + httpxClient + "'", "HTTP/2 20971520 1048576"},
-		} {
-			out, err := n.Command("sh", "-c", fmt.Sprintf("cd '%s'; export IP=%s; timeout 120 %s", s.Dir, n.IP, c.line)).CombinedOutput()
-			if err != nil || !strings.Contains(string(out), c.want) {
-				t.Errorf("%s: %s: %v\n%s", n.Name, c.line, err, out)
+	for _, c := range []struct{ client, line, want string }{
+		{"nghttp", "h2load -c4 -m250 -n4000 https://$IP/", "4000 succeeded"},
+		{"nghttp", "h2load -c2 -m50 -n200 -w16 -W16 https://$IP/big", "200 succeeded"},
+		{"curl", curl + "-T medium https://$IP/upload", "20971520 2 200"},
+		{"curl", curl + "--tls-max 1.2 -T - https://$IP/upload <medium", "20971520 2 200"},
+		{"curl", curl + "-T large https://$IP/upload", " 2 413"},
+		{"curl", curl + "-I https://$IP/big", " 2 200"},
+		{"curl", curl + "--http2-prior-knowledge http://$IP:3000/", " 2 200"},
+		{"nghttp", "nghttp --padding 200 -c 0 --expect-continue -d medium https://$IP/upload", "20971520"},
+		{"node", "node -e '" + nodeHTTP2Client + "'", "20971520"},
+		{"httpx", "/usr/bin/python3 -c '" + httpxClient + "'", "HTTP/2 20971520 1048576"},
+	} {
+		t.Run(c.client, func(t *testing.T) {
+			needClients(t, c.client)
+			for _, n := range s.Nodes {
+				script := fmt.Sprintf("cd '%s'; export IP=%s; timeout 120 %s", s.Dir, n.IP, c.line)
+				out, err := n.Command("sh", "-c", script).CombinedOutput()
+				if err != nil || !strings.Contains(string(out), c.want) {
+					t.Errorf("%s: %s: %v\n%s", n.Name, c.line, err, out)
+				}
+			}
+		})
+	}
+	t.Run("chromium", func(t *testing.T) {
+		needClients(t, "chromium")
+		for _, n := range s.Nodes {
+			got := consoleResult(t, n, "https://"+n.IP+"/page", "--ignore-certificate-errors")
+			if !strings.Contains(got, "h2 100 20971520 413 a=1; b=2 chat 300000 true") {
+				t.Errorf("%s: Chromium: %s", n.Name, got)
 			}
 		}
-		if got := consoleResult(t, n, "https://"+n.IP+"/page", "--ignore-certificate-errors"); !strings.Contains(got, "h2 100 20971520 413 a=1; b=2 chat 300000 true") {
-			t.Errorf("%s: Chromium: %s", n.Name, got)
+		log := s.Nodes[0].Must("logs", "-access", "-raw", "-grep", "/live", "shop").Out
+		if strings.Count(log, `"protocol":"HTTP/2.0"`) != len(s.Nodes) {
+			t.Errorf("Chromium's WebSockets did not use HTTP/2:\n%s", log)
 		}
-	}
-	log := s.Nodes[0].Must("logs", "-access", "-raw", "-grep", "/live", "shop").Out
-	if strings.Count(log, `"protocol":"HTTP/2.0"`) != len(s.Nodes) {
-		t.Errorf("Chromium's WebSockets did not use HTTP/2:\n%s", log)
-	}
+	})
 }
 
 // consoleResult opens a page in Chromium, and returns the line of its console that has the result.

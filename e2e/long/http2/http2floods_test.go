@@ -69,6 +69,7 @@ func requestTimes(t *testing.T, client *http.Client, url string, count int) (all
 // The test reports another client's p99. Phases with and without a flood alternate, because the p99 of an idle machine
 // changes severalfold from one second to the next.
 func TestHTTP2Floods(t *testing.T) {
+	needClients(t, "curl")
 	lab.Alone(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	runtime.GOMAXPROCS(runtime.NumCPU() + 4) // the measured client must not wait for a flooding goroutine

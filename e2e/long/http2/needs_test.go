@@ -13,6 +13,8 @@ func needClients(t *testing.T, names ...string) {
 		"curl":     {"command -v curl", "curl"},
 		"java":     {"command -v javac", "default-jdk-headless"},
 		"nghttp":   {"command -v nghttp && command -v h2load", "nghttp2-client"},
+		"node":     {"command -v node", "nodejs"},
+		"openssl":  {"command -v openssl", "openssl"},
 		// Debian's httpx only recommends h2, and has no HTTP/2 without it.
 		"httpx": {"/usr/bin/python3 -c 'import httpx, h2'", "python3-httpx python3-h2"},
 	}
@@ -21,8 +23,8 @@ func needClients(t *testing.T, names ...string) {
 		if !known {
 			t.Fatalf("there is no check for the client %s", name)
 		}
-		if exec.CommandContext(t.Context(), "sh", "-c", client.check).Run() != nil {
-			t.Skipf("needs %s: apt-get install %s", name, client.packages)
+		if out, err := exec.CommandContext(t.Context(), "sh", "-c", client.check).CombinedOutput(); err != nil {
+			t.Skipf("needs %s: apt-get install %s\n%s", name, client.packages, out)
 		}
 	}
 }

@@ -42,7 +42,7 @@ print(r.http_version, r.status_code)' https://` + n.IP + "/upload": "HTTP/2 413\
 
 // Chromium sends a WebSocket on the connection of the page if the certificate covers both hosts.
 func TestHTTP2WebSocketToASiteWithItsOwnTLS(t *testing.T) {
-	needClients(t, "chromium")
+	needClients(t, "chromium", "openssl")
 	l := lab.New(t, 1)
 	n := suite.NewTLSCluster(t, l).Nodes[0]
 	dir := fixture.WriteFiles(t, map[string]string{
