@@ -19,6 +19,9 @@ const (
 	suspicionMult  = 5
 	suspicionMax   = 5
 	gossipInterval = 100 * time.Millisecond
+	// retransmitMult is twice memberlist's. The short suspicions leave a refutation no second chance: a node that misses it declares a
+	// live member dead.
+	retransmitMult = 8
 	// pushPullInterval is how often full state is exchanged with one peer: it ends the time in which a peer that missed a packet is wrong, so it is
 	// shorter than memberlist's 30 s.
 	pushPullInterval = 10 * time.Second
@@ -36,7 +39,7 @@ func profile(o Options, addr advertised, t *transport, d *delegate, logger hclog
 	c.AdvertiseAddr, c.AdvertisePort, c.BindPort = addr.ip.String(), addr.port, addr.port
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = suspicionMult, suspicionMax
-	c.GossipInterval = gossipInterval
+	c.GossipInterval, c.RetransmitMult = gossipInterval, retransmitMult
 	c.PushPullInterval = pushPullInterval
 	c.DeadNodeReclaimTime = reclaimTime
 	c.TCPTimeout = streamTimeout

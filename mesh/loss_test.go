@@ -1,0 +1,66 @@
+package mesh_test
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"meshnode/mesh"
+	"meshnode/mesh/meshtest"
+)
+
+// dropTCPProbes lets memberlist's probes over TCP time out. Simulated streams lose nothing, but under heavy loss a real handshake rarely
+// ends within the 100 ms that a probe has left. An exchange of state has more time than any probe, and passes.
+func dropTCPProbes(o *mesh.Options) {
+	dial := o.DialGossip
+	o.DialGossip = func(ctx context.Context, addr string) (net.Conn, error) {
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 3*time.Second {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		return dial(ctx, addr)
+	}
+}
+
+// countFalseDeaths returns how often within a time a cluster of running nodes comes to have a failed member.
+func countFalseDeaths(peers []*peer, d time.Duration) (deaths int) {
+	const step = 100 * time.Millisecond
+	before := 0
+	for range d / step {
+		<-time.After(step)
+		failed := 0
+		for _, p := range peers {
+			failed += p.count(mesh.Failed)
+		}
+		if failed > 0 && before == 0 {
+			deaths++
+		}
+		before = failed
+	}
+	return deaths
+}
+
+// Under heavy loss members are suspected all the time, and each stays alive only if its refutation reaches everybody. memberlist picks
+// its peers by a source that a test cannot seed, so the limit lies far from the means with our retransmitMult and with memberlist's.
+func TestFalseDeathsAreRareUnderHeavyLoss(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, meshtest.Options{Delay: time.Millisecond, Seed: 1})
+		peers := []*peer{w.start(node(0), dropTCPProbes), w.start(node(1), dropTCPProbes), w.start(node(2), dropTCPProbes)}
+		w.join(peers[1], peers[0])
+		w.join(peers[2], peers[0])
+		for _, p := range peers {
+			w.eventually(known, p.name+" sees everybody alive", func() bool { return p.count(mesh.Alive) == len(peers) })
+		}
+		w.net.Set(meshtest.Options{Delay: time.Millisecond, Loss: 0.25})
+		deaths := countFalseDeaths(peers, 15*time.Minute)
+		t.Logf("%d false deaths in 15 minutes", deaths)
+		if deaths > 9 {
+			t.Error("want at most 9")
+		}
+	})
+}
