@@ -141,19 +141,28 @@ func node(i int) mesh.Member {
 }
 
 // cluster starts n nodes, joins them to the first and waits until all know all.
-func (w *world) cluster(n int) []*peer {
+func (w *world) cluster(n int, changes ...func(*mesh.Options)) []*peer {
 	w.t.Helper()
 	peers := make([]*peer, n)
 	for i := range peers {
-		peers[i] = w.start(node(i), nil)
+		peers[i] = w.start(node(i), func(o *mesh.Options) {
+			for _, change := range changes {
+				change(o)
+			}
+		})
 		if i > 0 {
 			w.join(peers[i], peers[0])
 		}
 	}
-	for _, p := range peers {
-		w.eventually(known, p.name+" sees everybody alive", func() bool { return p.count(mesh.Alive) == n })
-	}
+	w.waitUntilAllAlive(peers)
 	return peers
+}
+
+func (w *world) waitUntilAllAlive(peers []*peer) {
+	w.t.Helper()
+	for _, p := range peers {
+		w.eventually(known, p.name+" sees everybody alive", func() bool { return p.count(mesh.Alive) == len(peers) })
+	}
 }
 
 func (w *world) join(p, to *peer) {

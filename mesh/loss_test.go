@@ -50,21 +50,13 @@ func TestFalseDeathsAreRareUnderHeavyLoss(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond, Seed: 1})
-		peers := []*peer{w.start(node(0), dropTCPProbes), w.start(node(1), dropTCPProbes), w.start(node(2), dropTCPProbes)}
-		w.join(peers[1], peers[0])
-		w.join(peers[2], peers[0])
-		waitUntilAllAlive := func() {
-			for _, p := range peers {
-				w.eventually(known, p.name+" sees everybody alive", func() bool { return p.count(mesh.Alive) == len(peers) })
-			}
-		}
-		waitUntilAllAlive()
+		peers := w.cluster(3, dropTCPProbes)
 		w.net.Set(meshtest.Options{Delay: time.Millisecond, Loss: 0.25})
 		deaths := countFalseDeaths(peers, 15*time.Minute)
 		t.Logf("%d false deaths in 15 minutes", deaths)
 		if deaths > 9 {
 			t.Error("want at most 9")
 		}
-		waitUntilAllAlive() // a member that stayed failed has counted only once
+		w.waitUntilAllAlive(peers) // a member that stayed failed has counted only once
 	})
 }
