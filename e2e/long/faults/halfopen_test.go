@@ -243,7 +243,7 @@ func TestHalfOpenClients(t *testing.T) {
 		worst.besieged.Seconds()*1e3, worst.quiet.Seconds()*1e3, worst.arriving.Seconds()*1e3)
 }
 
-// siegeResult has the p99 of honest requests without half-open clients, while those arrive, and afterwards.
+// siegeResult has the times of honest requests: the p99 before and after the half-open clients arrive, and the longest meanwhile.
 type siegeResult struct{ quiet, arriving, besieged time.Duration }
 
 // manyAddresses gives the client's place more addresses.
@@ -344,11 +344,15 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) siegeResult {
 	if b > 2*a && b > 20*time.Millisecond { // below that it is the machine's noise
 		t.Errorf("p99 of honest requests %v, quiet %v", b, a)
 	}
+	// A slow answer holds up the next requests of this phase, so a p99 would hide a stall of seconds.
+	longest := slices.Max(append(arriving, 0))
+	suite.CheckTime(t, "while half-open clients arrive, an honest request is answered", longest, 2*time.Second)
 	if s, err := e.at.Status(); err != nil || s.Leader == "" {
 		t.Errorf("status after it: %v, %v", s, err)
 	}
 	t.Logf("%s: %d half-open clients from %d addresses, junk and lone SYNs besides: %d of %d honest requests failed, "+
-		"p99 %.1f ms beside %.1f ms quiet (%.1f ms while they come, 1,000 a second); the server has %d descriptors and %d MB more then",
-		e.name, opened, len(hosts), len(failed), len(quiet)+len(arriving)+len(hostile)+len(failed), b.Seconds()*1e3, a.Seconds()*1e3, p99(arriving).Seconds()*1e3, most.Files-idle.Files, (most.RSS-idle.RSS)>>20)
-	return siegeResult{quiet: a, arriving: p99(arriving), besieged: b}
+		"p99 %.1f ms beside %.1f ms quiet (up to %.1f ms while they come, 1,000 a second); the server has %d descriptors and %d MB more then",
+		e.name, opened, len(hosts), len(failed), len(quiet)+len(arriving)+len(hostile)+len(failed),
+		b.Seconds()*1e3, a.Seconds()*1e3, longest.Seconds()*1e3, most.Files-idle.Files, (most.RSS-idle.RSS)>>20)
+	return siegeResult{quiet: a, arriving: longest, besieged: b}
 }
