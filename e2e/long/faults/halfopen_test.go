@@ -351,7 +351,8 @@ func siege(t *testing.T, l *lab.Lab, e ear, hosts []netip.Addr) siegeResult {
 		t.Errorf("status after it: %v, %v", s, err)
 	}
 	t.Logf("%s: %d half-open clients from %d addresses, junk and lone SYNs besides: %d of %d honest requests failed, "+
-		"p99 %.1f ms beside %.1f ms quiet (up to %.1f ms while they come, 1,000 a second); the server has %d descriptors and %d MB more then",
+		"p99 %.1f ms beside %.1f ms quiet (up to %.1f ms while they come, 1,000 a second); "+
+		"the server has %d descriptors and %d MB more then",
 		e.name, opened, len(hosts), len(failed), len(quiet)+len(arriving)+len(hostile)+len(failed),
 		b.Seconds()*1e3, a.Seconds()*1e3, longest.Seconds()*1e3, most.Files-idle.Files, (most.RSS-idle.RSS)>>20)
 	return siegeResult{quiet: a, arriving: longest, besieged: b}
