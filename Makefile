@@ -63,7 +63,7 @@ test-all: format ## all tests of CI; as root, and installs what they need
 suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
   run make test, make test-all, or one of: $(addprefix test-,$(sort packages $(notdir $(SUITES) $(LONG))))))
 
-test-%: ## one suite at full size, as root; installs as test-all does, and records results; takes ONLY=regexp and ARGS=flags
+test-%: ## one suite at full size, as root; see docs/development.md
 	@only='$(value ONLY)'; sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' $(addsuffix /*_test.go,$(call suiteFolders,$*)) | \
 	  grep -qE "$${only%%/*}" || { echo "no test of the suite $* matches ONLY=$$only" >&2; exit 1; }
 	-@.ci/setup
@@ -139,7 +139,7 @@ sim: ## the balancing policy in simulation, into balancer/SIMULATION.md
 
 PREFIX ?= /usr/local
 
-install: ## the binary, built if need be, man page and completions below PREFIX (/usr/local)
+install: ## the binary, man page and completions below PREFIX (/usr/local)
 	@if [ ! -x $(BIN) ] || [ -n "$$(find go.mod cmd node mesh balancer store -newer $(BIN) | head -n 1)" ]; then \
 	  command -v $(GO) >/dev/null || { echo "there is no $(GO) in PATH; with sudo, first run as yourself: make build" >&2; exit 1; }; \
 	  echo "building $(BIN)"; $(COMPILE) -o $(BIN) ./cmd/meshnode; fi
