@@ -80,6 +80,9 @@ func TestOwnListenersOutliveTheNode(t *testing.T) {
 			if got := n.names(5); got["x"] != 5 {
 				t.Errorf("served by %v", got)
 			}
+			if !direct { // a client can have its answer before the worker confirms the offer, and Close does not wait for that
+				n.await("the worker to confirm all offers", func() bool { return next.Stats().HandedOff == 5 })
+			}
 			if took := x.taken.Load(); direct != (took == 8) {
 				t.Errorf("it accepted %d by itself", took)
 			}
