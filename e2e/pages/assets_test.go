@@ -1,19 +1,18 @@
 package pages
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
 )
 
 func TestOldPageKeepsItsScripts(t *testing.T) {
@@ -70,20 +69,32 @@ func TestUpgradeLosesNoScript(t *testing.T) {
 	s := newShop(t, 1, programKeys)
 	s.release("1")
 	s.release("2")
-	ctx, stop := context.WithCancel(t.Context())
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer stop()
-	s.client = s.lab.Client(true)
-	for range 4 {
-		clients.Go(func() {
-			for ctx.Err() == nil && !t.Failed() {
-				s.expectScripts(s.N, "1")
-			}
-		})
-	}
+	defer s.startFetching("1")()
 	for i := range 4 {
 		s.N.Must("upgrade", fixture.Another(t, fmt.Sprint("meshnode-", i)))
+	}
+}
+
+// The second server has no worker that would keep a release among those that serve.
+func TestRollbacksLoseNoScript(t *testing.T) {
+	rollbacks := 4
+	if suite.Full() {
+		rollbacks = 60
+	}
+	for name, keys := range map[string]string{"program": programKeys, "root": rootKeys, "static": staticKeys} {
+		t.Run(name, func(t *testing.T) {
+			s := newShop(t, 1, keys+", instances: 1, rollout: { watch: 0 }")
+			if keys == rootKeys { // a program that serves the files too would hide a loss
+				s.Write("server.js", "require('http').createServer((req, res) => res.end('the app')).listen(process.env.PORT || 3000);")
+			}
+			s.release("1")
+			s.nodes = append(s.nodes, s.join("-no-workers"))
+			s.release("2")
+			defer s.startFetching("1", "2")()
+			for i := 0; i < rollbacks && !t.Failed(); i++ {
+				s.N.Must("rollback", "shop", fmt.Sprint(i+1))
+			}
+		})
 	}
 }
 

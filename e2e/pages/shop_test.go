@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -151,5 +153,23 @@ func (s *shop) expectScripts(n *lab.Node, versions ...string) {
 		if a.status != http.StatusOK || a.body != "// cart "+v || !strings.HasPrefix(a.header.Get("Content-Type"), "text/javascript") {
 			s.T.Errorf("%s, the script of version %s: %+v", n.Name, v, a)
 		}
+	}
+}
+
+// startFetching has four clients for each server expect the scripts of some versions without a pause.
+func (s *shop) startFetching(versions ...string) (stop func()) {
+	ctx, cancel := context.WithCancel(s.T.Context())
+	var clients sync.WaitGroup
+	s.client = s.lab.Client(true)
+	for i := range 4 * len(s.nodes) {
+		clients.Go(func() {
+			for ctx.Err() == nil && !s.T.Failed() {
+				s.expectScripts(s.nodes[i%len(s.nodes)], versions...)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		clients.Wait()
 	}
 }

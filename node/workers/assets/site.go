@@ -22,6 +22,8 @@ type site struct {
 	asks    int              // how often the peers are still to be asked for their ledgers
 	lingers bool             // see appView.isLingering
 	saved   []byte           // what the ledger's file holds
+	// hadSeveral is set once there was a second release. From then on a request may be between Find and Open at any change.
+	hadSeveral bool
 
 	saving     bool // a goroutine writes it
 	stopAsking context.CancelFunc
@@ -37,8 +39,8 @@ type load struct {
 	cancel context.CancelFunc
 }
 
-// needsManifests reports whether there is anything to compare.
-func (s *site) needsManifests() bool { return len(s.ledger.Releases) > 1 || s.asks > 0 }
+// needsManifests reports whether there is anything to compare, or a request to finish.
+func (s *site) needsManifests() bool { return s.hadSeveral || s.asks > 0 }
 
 // settle applies time and limits to the ledger, and returns the table for requests. dropped counts releases beyond a limit.
 func (s *site) settle(now time.Time) (t *table, dropped int) {
@@ -72,7 +74,7 @@ func (s *site) settle(now time.Time) (t *table, dropped int) {
 			l.cancel()
 		}
 	}
-	s.ledger.Releases, s.loads = kept, loads
+	s.ledger.Releases, s.loads, s.hadSeveral = kept, loads, s.hadSeveral || len(kept) > 1
 	t.pending = t.pending || loading && s.needsManifests()
 	return t, dropped
 }

@@ -22,6 +22,8 @@ const (
 	maxWaiting = 1024
 )
 
+var errTooManyWaiting = errors.New("too many requests wait for assets")
+
 // table is what the requests of a site read. It does not change.
 type table struct {
 	serving, former []*manifest // newest first; those that are loaded
@@ -52,6 +54,12 @@ func (t *table) look(path string) (has, sure bool) {
 		return true, true
 	}
 	return false, !t.pending || !isWorthWaiting(path)
+}
+
+// holds is look for a request that must be answered here, even if all serving releases have its file.
+func (t *table) holds(path string) (has, sure bool) {
+	m, _ := t.find(path)
+	return m != nil, !t.pending
 }
 
 func (t *table) find(path string) (*manifest, *assetFile) {
@@ -91,22 +99,26 @@ func (k *Keeper) Find(app, path string) bool {
 	if err != nil {
 		return false
 	}
-	m, f := k.awaitFile(app, decoded)
-	return m != nil && k.fetchForRequest(context.Background(), k.o.Chunks.Missing(m.pieces.holding(f.span).names())) == nil
+	t, err := k.awaitTable(app, decoded, (*table).look)
+	if err != nil {
+		return false
+	}
+	m, f := t.find(decoded)
+	return k.fetchForRequest(context.Background(), k.o.Chunks.Missing(m.pieces.holding(f.span).names())) == nil
 }
 
-// awaitFile returns the asset that must answer for a path, or nil.
-func (k *Keeper) awaitFile(app, path string) (*manifest, *assetFile) {
+// awaitTable returns the first table in which look has a file. It fails with fs.ErrNotExist if look is sure that there is none.
+func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, sure bool)) (*table, error) {
 	var limit <-chan time.Time
 	for t := k.tableOf(app); t != nil; t = k.tableOf(app) {
-		if has, sure := t.look(path); has {
-			return t.find(path)
+		if has, sure := look(t, path); has {
+			return t, nil
 		} else if sure {
 			break
 		}
 		if limit == nil {
 			if limit = time.After(maxWait); !k.beginWaiting() {
-				break
+				return nil, errTooManyWaiting
 			}
 			defer k.waiting.Add(-1)
 		}
@@ -114,10 +126,10 @@ func (k *Keeper) awaitFile(app, path string) (*manifest, *assetFile) {
 		case <-t.replaced:
 		case <-limit:
 			k.counts.failed.Add(1)
-			return nil, nil
+			return nil, context.DeadlineExceeded
 		}
 	}
-	return nil, nil
+	return nil, fs.ErrNotExist
 }
 
 // beginWaiting counts a request that waits, and reports whether there is room for it.
@@ -130,16 +142,13 @@ func (k *Keeper) beginWaiting() bool {
 	return false
 }
 
-// Open implements files.Assets.
+// Open implements files.Assets. The table may have changed since Find, and the app can no longer be asked, so every name waits.
 func (k *Keeper) Open(ctx context.Context, app, path string) (files.Asset, error) {
-	t := k.tableOf(app)
-	if t == nil {
-		return files.Asset{}, fs.ErrNotExist
+	t, err := k.awaitTable(app, path, (*table).holds)
+	if err != nil {
+		return files.Asset{}, err
 	}
 	m, f := t.find(path)
-	if m == nil {
-		return files.Asset{}, fs.ErrNotExist
-	}
 	needed := m.pieces.holding(f.span)
 	read := func(name bundle.Name) ([]byte, error) {
 		data, err := k.o.Chunks.Read(name)
@@ -166,7 +175,7 @@ func (k *Keeper) fetchForRequest(ctx context.Context, names []bundle.Name) error
 		return nil
 	}
 	if !k.beginWaiting() {
-		return errors.New("too many requests wait for assets")
+		return errTooManyWaiting
 	}
 	defer k.waiting.Add(-1)
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
