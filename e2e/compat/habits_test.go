@@ -18,6 +18,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/node/api"
 )
 
 // habit is one invocation that people have in their scripts, and what they know of its outcome.
@@ -388,13 +389,13 @@ func TestFormerScripts(t *testing.T) {
 	}
 }
 
-// awaitWarning waits for the warning about the app broken, which comes with its third crash.
+// awaitWarning waits until the warning about the app broken stays. Before its third crash, there is none while its worker starts.
 func awaitWarning(t *testing.T, n *lab.Node) {
 	t.Helper()
 	lab.Eventually(t, time.Minute, func() error {
 		status, err := n.Status()
-		if err == nil && len(status.Warnings) == 0 {
-			return errors.New("status has no warning")
+		if err == nil && !slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool { return a.App == "broken" && a.Restarts >= 3 }) {
+			return errors.New("the app broken has not been restarted three times")
 		}
 		return err
 	})
