@@ -33,13 +33,14 @@ type Options struct {
 
 // Keeper has the assets of all sites.
 type Keeper struct {
-	o       Options
-	tables  sync.Map // *table by app
-	idle    idleFlags
-	waiting atomic.Int32
-	counts  struct{ served, failed, dropped atomic.Uint64 }
-	checks  chan struct{} // has a value when due has names
-	work    sync.WaitGroup
+	o        Options
+	tables   sync.Map // *table by app
+	progress atomic.Pointer[progress]
+	idle     idleFlags
+	waiting  atomic.Int32
+	counts   struct{ served, failed, dropped atomic.Uint64 }
+	checks   chan struct{} // has a value when due has names
+	work     sync.WaitGroup
 	// These have a value for each manifest that is being loaded.
 	loadingServing, loadingFormer chan struct{}
 
@@ -77,6 +78,8 @@ func New(o Options) *Keeper {
 // Run follows the configuration until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	defer k.work.Wait()
+	defer k.setProgress(nil)
+	latest := func() uint64 { return k.o.Cluster.State().Index }
 	var before *spec.Cluster
 	catchingUp := k.o.Cluster.Store.Current()
 	for changes := k.o.Cluster.Store.Watch(ctx); ; {
@@ -91,6 +94,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		if c := k.o.Cluster.State(); c.ID != "" {
 			k.follow(ctx, before, c, catchingUp == nil)
+			k.setProgress(&progress{index: c.Index, latest: latest, replaced: make(chan struct{})})
 			before = c
 		}
 	}

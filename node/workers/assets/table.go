@@ -84,13 +84,14 @@ func (k *Keeper) Look(app string, path []byte) bool {
 	if bytes.IndexByte(path, '.') < 0 {
 		return false
 	}
-	t := k.tableOf(app)
-	if t.isIdle() {
+	p := k.progress.Load() // before the table, which is then at least as new
+	t, isBehind := k.tableOf(app), p.isBefore(p.latestIndex())
+	if t == nil || t.isIdle() && !isBehind {
 		return false
 	}
 	decoded, err := url.PathUnescape(string(path))
 	has, sure := t.look(decoded)
-	return err == nil && (has || !sure)
+	return err == nil && (has || !sure || isBehind && isWorthWaiting(decoded))
 }
 
 // Find implements files.Assets. It fetches the file's chunks, so that the app can still be asked if they do not arrive.
@@ -110,11 +111,19 @@ func (k *Keeper) Find(app, path string) bool {
 // awaitTable returns the first table in which look has a file. It fails with fs.ErrNotExist if look is sure that there is none.
 func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, sure bool)) (*table, error) {
 	var limit <-chan time.Time
-	for t := k.tableOf(app); t != nil; t = k.tableOf(app) {
-		if has, sure := look(t, path); has {
+	for index := k.progress.Load().latestIndex(); ; {
+		p, t := k.progress.Load(), k.tableOf(app)
+		if t == nil {
+			return nil, fs.ErrNotExist
+		}
+		changed := t.replaced
+		switch has, sure := look(t, path); {
+		case has:
 			return t, nil
-		} else if sure {
-			break
+		case p.isBefore(index) && isWorthWaiting(path):
+			changed = p.replaced
+		case sure:
+			return nil, fs.ErrNotExist
 		}
 		if limit == nil {
 			if limit = time.After(maxWait); !k.beginWaiting() {
@@ -123,13 +132,12 @@ func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, su
 			defer k.waiting.Add(-1)
 		}
 		select {
-		case <-t.replaced:
+		case <-changed:
 		case <-limit:
 			k.counts.failed.Add(1)
 			return nil, context.DeadlineExceeded
 		}
 	}
-	return nil, fs.ErrNotExist
 }
 
 // beginWaiting counts a request that waits, and reports whether there is room for it.
