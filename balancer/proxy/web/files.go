@@ -1,6 +1,10 @@
 package web
 
-import "meshnode/balancer"
+import (
+	"bytes"
+
+	"meshnode/balancer"
+)
 
 // Files are the files of a site, which come before what its workers answer.
 type Files interface {
@@ -40,6 +44,20 @@ func (x *exchange) connectToFiles() bool {
 	}
 	way, err := files.Connect()
 	return err == nil && x.use(to, way) == nil
+}
+
+// recheckAssets takes a request that has waited away from the workers if a deploy or rollback has made its file an asset meanwhile.
+func recheckAssets(x *exchange) bool {
+	_, target, _ := bytes.Cut(x.head, []byte(" "))
+	end := bytes.IndexAny(target, "? ")
+	if end < 0 || x.site.Files.Look(target[:end]) != MaybeAsset {
+		return false
+	}
+	x.about.sources.recheck = false
+	x.release(balancer.DoneInfo{})
+	x.life++ // a wake-up that is still on its way must not place the request a second time
+	x.find(string(target[:end]))
+	return true
 }
 
 // find asks the disk for a file, in a goroutine of its own: a disk may hang, and the loop serves other sites.

@@ -3,10 +3,12 @@ package web
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"meshnode/balancer/proxy/nonblock"
@@ -61,3 +63,31 @@ func TestSlowDiskHoldsUpNoOtherSite(t *testing.T) {
 }
 
 func (f *slowFiles) HasPages() bool { return true }
+
+// lateAssets has nothing until a rollback.
+type lateAssets struct {
+	someFiles
+	rolledBack atomic.Bool
+}
+
+func (f *lateAssets) Look([]byte) Presence {
+	if f.rolledBack.Load() {
+		return MaybeAsset
+	}
+	return Absent
+}
+
+func TestRequestThatWaitedThroughARollbackGetsItsAsset(t *testing.T) {
+	for request, byWorker := range map[string]bool{"GET /there?v=1": false, "GET /other": true, "DELETE /there": true} {
+		files := &lateAssets{someFiles: newSomeFiles(t)}
+		s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}})
+		conn := s.send(request + " HTTP/1.1\r\n" + shopEnd)
+		s.onLoop(func(c *client) bool { return c.x != nil })
+		files.rolledBack.Store(true)
+		s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
+		got, err := io.ReadAll(conn)
+		if text := string(got); err != nil || !strings.HasPrefix(text, "HTTP/1.1 200") || strings.HasSuffix(text, "worker") != byWorker {
+			t.Errorf("%s: got %q, %v; want it from the worker: %v", request, got, err, byWorker)
+		}
+	}
+}

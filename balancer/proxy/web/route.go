@@ -25,6 +25,7 @@ type routing struct {
 type sources struct {
 	fileOnly *http1.Refusal // the answer unless a file has one, as that of a guard; nil = workers may answer
 	noFiles  bool           // the file for this path has guards that the request has not passed
+	recheck  bool           // the files may answer, and are asked once more if the request has to wait for a worker
 }
 
 // route finds out whose a request is.
@@ -50,8 +51,8 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 	if rules := c.rules(m.site); rules != nil && rules.Strip != "" {
 		strip(r, m.path, rules.Strip)
 	}
-	idle := m.site.inner.filesIdle
-	if m.site.Files != nil && (idle == nil || !idle.Load()) && m.port == 0 && readsFile(r) && !m.sources.noFiles {
+	m.sources.recheck = m.site.Files != nil && m.port == 0 && readsFile(r) && !m.sources.noFiles
+	if idle := m.site.inner.filesIdle; m.sources.recheck && (idle == nil || !idle.Load()) {
 		m.file = m.site.Files.Look(r.Path)
 	}
 	return m, nil
