@@ -259,7 +259,8 @@ func (n *Node) openPlane(ctx context.Context) error {
 		return err
 	}
 	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: delivery.NewChunkReader(files),
-		Running: func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
+		Modified: func(app string) uint64 { return n.cluster.State().Apps.Named(app).Modified },
+		Running:  func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
 	n.closeLater("shared files", files.Close)
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)

@@ -31,7 +31,7 @@ func (f *fileSource) Look(path []byte) web.Presence {
 	switch {
 	case has:
 		return web.Present
-	case f.Assets != nil && f.Assets.Look(f.App, path):
+	case f.Assets != nil && f.Assets.Look(f.App, f.Bundle, path):
 		return web.MaybeAsset
 	case !sure:
 		return web.Unsure
@@ -44,7 +44,7 @@ func (f *fileSource) HasPages() bool { return f.Folder != nil }
 
 // Find implements web.Files.
 func (f *fileSource) Find(path string) bool {
-	return f.Folder != nil && f.Folder.Find(path) || f.Assets != nil && f.Assets.Find(f.App, path)
+	return f.Folder != nil && f.Folder.Find(path) || f.Assets != nil && f.Assets.Find(f.App, f.Bundle, path)
 }
 
 // Connect implements web.Files.

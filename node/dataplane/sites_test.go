@@ -250,8 +250,8 @@ func testWorkerThatSpeaksTLSIsWarnedOf(t *testing.T, p *testPlane) {
 // testAssets has one file, /old.js of the app web.
 type testAssets struct{ files.Assets }
 
-func (a testAssets) Look(app string, path []byte) bool { return a.Find(app, string(path)) }
-func (testAssets) Find(app, path string) bool          { return app == "web" && path == "/old.js" }
+func (a testAssets) Look(app, _ string, path []byte) bool { return a.Find(app, "", string(path)) }
+func (testAssets) Find(app, _, path string) bool          { return app == "web" && path == "/old.js" }
 
 func TestFileSourceWithAssetsOnly(t *testing.T) {
 	f := newFileSource(files.Source{App: "web", Assets: testAssets{}}, nil)

@@ -17,11 +17,12 @@ import (
 // Assets are the hashed files of sites' other releases.
 type Assets interface {
 	// Look reports whether an app's asset may have to answer for a path, as it stands in a request. It does not wait.
-	Look(app string, path []byte) bool
-	// Idle returns a flag that is true while Look has nothing for an app.
+	// folder is the bundle whose root lacks the path, or empty.
+	Look(app, folder string, path []byte) bool
+	// Idle returns a flag that is true while an app has only one release. A site without a root need not call Look then.
 	Idle(app string) *atomic.Bool
 	// Find reports whether one must answer, and can. It waits within a limit.
-	Find(app, path string) bool
+	Find(app, folder, path string) bool
 	// Open opens an asset by its decoded path. It fails with fs.ErrNotExist if there is none.
 	Open(ctx context.Context, app, path string) (Asset, error)
 }

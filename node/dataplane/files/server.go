@@ -30,6 +30,7 @@ type Server struct {
 type Source struct {
 	App    string
 	Folder *Folder // nil if the site has no root
+	Bundle string  // from which Folder was unpacked, if it was
 	Assets Assets  // nil if there are none
 }
 

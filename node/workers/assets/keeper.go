@@ -28,19 +28,21 @@ type Options struct {
 	Chunks  Chunks
 	// Running returns the releases of an app that have processes on this server.
 	Running func(app string) []uint64
-	Logger  hclog.Logger
+	// Modified returns the present spec.App.Modified of an app. Its guards, folder and workers may follow a change before its table does.
+	Modified func(app string) uint64
+	Logger   hclog.Logger
 }
 
 // Keeper has the assets of all sites.
 type Keeper struct {
-	o        Options
-	tables   sync.Map // *table by app
-	progress atomic.Pointer[progress]
-	idle     idleFlags
-	waiting  atomic.Int32
-	counts   struct{ served, failed, dropped atomic.Uint64 }
-	checks   chan struct{} // has a value when due has names
-	work     sync.WaitGroup
+	o       Options
+	tables  sync.Map // *table by app
+	idle    idleFlags
+	waiting atomic.Int32
+	stopped atomic.Bool // Run has ended, so no table will catch up
+	counts  struct{ served, failed, dropped atomic.Uint64 }
+	checks  chan struct{} // has a value when due has names
+	work    sync.WaitGroup
 	// These have a value for each manifest that is being loaded.
 	loadingServing, loadingFormer chan struct{}
 
@@ -78,8 +80,7 @@ func New(o Options) *Keeper {
 // Run follows the configuration until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	defer k.work.Wait()
-	defer k.setProgress(nil)
-	latest := func() uint64 { return k.o.Cluster.State().Index }
+	defer k.stopped.Store(true)
 	var before *spec.Cluster
 	catchingUp := k.o.Cluster.Store.Current()
 	for changes := k.o.Cluster.Store.Watch(ctx); ; {
@@ -94,7 +95,6 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		if c := k.o.Cluster.State(); c.ID != "" {
 			k.follow(ctx, before, c, catchingUp == nil)
-			k.setProgress(&progress{index: c.Index, latest: latest, replaced: make(chan struct{})})
 			before = c
 		}
 	}
@@ -134,7 +134,7 @@ func (k *Keeper) follow(ctx context.Context, before, c *spec.Cluster, current bo
 			seen := s.ledger.Seen
 			s.ledger = followApp(s.ledger, view, now)
 			k.startAsking(ctx, s, s.ledger.Seen != seen)
-			s.keep, s.lingers = app.Web.Assets.KeepTime(), view.isLingering()
+			s.keep, s.lingers, s.modified = app.Web.Assets.KeepTime(), view.isLingering(), app.Modified
 		case s != nil:
 			s.ledger, s.lingers = api.AssetLedger{}, false
 		default:

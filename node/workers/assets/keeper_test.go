@@ -12,12 +12,15 @@ import (
 	"meshnode/store/spec"
 )
 
+func neverModified(string) uint64 { return 0 }
+
 func TestKeeperServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
 	const old, present = "/old-0a1b2c3d.js", "/new-0a1b2c3d.js"
 	chunks := newChunks(t)
 	bundles := []string{chunks.pack(t, "public"+old+"=former"), chunks.pack(t, "public"+present)}
 	synctest.Test(t, func(t *testing.T) {
-		o := Options{Folder: t.TempDir(), Chunks: chunks, Running: func(string) []uint64 { return nil }, Logger: hclog.NewNullLogger()}
+		o := Options{Folder: t.TempDir(), Chunks: chunks, Running: func(string) []uint64 { return nil }, Modified: neverModified,
+			Logger: hclog.NewNullLogger()}
 		k, app := New(o), siteApp("web", "node")
 		app.Web.Root = spec.InRelease + "/public"
 		idle, c := k.Idle("web"), clusterOf()
@@ -32,7 +35,8 @@ func TestKeeperServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
 				t.Errorf("with %d releases: idle = %v", i+1, idle.Load())
 			}
 		}
-		if !k.Look("web", []byte(old)) || !k.Find("web", old) || k.Look("web", []byte(present)) || k.Find("web", present) {
+		if !k.Look("web", "", []byte(old)) || !k.Find("web", "", old) ||
+			k.Look("web", "", []byte(present)) || k.Find("web", "", present) {
 			t.Error("want an answer for the former release's script only")
 		}
 		asset, err := k.Open(t.Context(), "web", old)
@@ -50,7 +54,7 @@ func TestKeeperServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
 		if whole, _ := restarted.ListNeeded(); len(whole) != 1 || whole[0].String() != bundles[0] {
 			t.Errorf("after a restart it needs %v, want %s", whole, bundles[0])
 		}
-		if restarted.Find("web", old) || time.Since(begun) != maxWait || restarted.waiting.Load() != 0 {
+		if restarted.Find("web", "", old) || time.Since(begun) != maxWait || restarted.waiting.Load() != 0 {
 			t.Errorf("waited %v for the first table, want %v; %d still wait", time.Since(begun), maxWait, restarted.waiting.Load())
 		}
 
@@ -58,7 +62,7 @@ func TestKeeperServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
 		if got, want := time.Since(begun), app.Web.Assets.KeepTime(); got != want {
 			t.Errorf("checked after %v, want %v", got, want)
 		}
-		if follow(c); k.Find("web", old) || !idle.Load() {
+		if follow(c); k.Find("web", "", old) || !idle.Load() {
 			t.Error("the former release outlives its time")
 		}
 		follow(clusterOf())

@@ -181,7 +181,7 @@ func TestAssetsAreReadFromWhatTheCollectorLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &Keeper{o: Options{Chunks: chunks}, sites: map[string]*site{"web": {
+	k := &Keeper{o: Options{Modified: neverModified, Chunks: chunks}, sites: map[string]*site{"web": {
 		ledger: api.AssetLedger{Releases: []api.AssetRelease{release}}, loads: map[string]*load{keyOf(release): {manifest: m}}}}}
 	_, index, _ := chunks.Depot.Open(m.bundle)
 	whole, needed := k.ListNeeded()

@@ -3,9 +3,7 @@ package assets
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,100 +14,137 @@ import (
 	"meshnode/store/spec"
 )
 
-// slowChunks delays the loading of manifests.
-type slowChunks struct {
+const (
+	firstScript  = "/first-0a1b2c3d.js"
+	secondScript = "/second-0a1b2c3d.js"
+)
+
+// deployedSite is a keeper whose app web has had two releases. Its manifests take loadTime.
+type deployedSite struct {
 	localChunks
-	delay time.Duration
+	t             *testing.T
+	keeper        *Keeper
+	app           spec.App
+	first, second string // bundles
+	running       []uint64
+	history       []spec.Past
+	loadTime      time.Duration
 }
 
-func (c slowChunks) Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {
-	time.Sleep(c.delay)
-	return c.localChunks.Open(ctx, name)
+func (s *deployedSite) Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {
+	time.Sleep(s.loadTime)
+	return s.localChunks.Open(ctx, name)
 }
 
-// newFollowingKeeper returns a keeper, and a function that gives its app web a release with a bundle.
-func newFollowingKeeper(t *testing.T, chunks Chunks) (k *Keeper, deploy func(bundle string)) {
+// withTwoReleases runs a test in a bubble, after the deploys of two releases with one public file each.
+func withTwoReleases(t *testing.T, firstPath, secondPath string, test func(*testing.T, *deployedSite)) {
 	t.Helper()
-	k = New(Options{Folder: t.TempDir(), Chunks: chunks, Running: func(string) []uint64 { return nil }, Logger: hclog.NewNullLogger()})
-	t.Cleanup(k.work.Wait)
-	app := siteApp("web", "node")
-	app.Web.Assets.Folders = map[string]string{"/": spec.InRelease + "/public"}
-	return k, func(name string) {
-		app.Release, app.Bundle.Name = app.Release+1, name
-		k.follow(t.Context(), nil, clusterOf(app), true)
-	}
-}
-
-// openAcrossRollback finds a file of the first of two releases, rolls back to that release, and then opens the file.
-func openAcrossRollback(t *testing.T, delay time.Duration, path, secondFile string) (text []byte, err error) {
-	t.Helper()
-	chunks := newChunks(t)
-	first, second := chunks.pack(t, "public"+path+"=first"), chunks.pack(t, secondFile)
+	s := &deployedSite{localChunks: newChunks(t), app: siteApp("web", "node"), loadTime: time.Second}
+	s.first, s.second = s.pack(t, "public"+firstPath), s.pack(t, "public"+secondPath)
+	s.app.Web.Assets.Folders = map[string]string{"/": spec.InRelease + "/public"}
+	s.app.Web.Rules.Allow = []string{"10.0.0.0/8"}
 	synctest.Test(t, func(t *testing.T) {
-		k, deploy := newFollowingKeeper(t, slowChunks{chunks, delay})
-		deploy(first)
-		deploy(second)
-		if k.work.Wait(); !k.Find("web", path) {
-			t.Fatal("the former release's file is not found")
+		s.t, s.keeper = t, New(Options{Folder: t.TempDir(), Chunks: s, Running: func(string) []uint64 { return s.running },
+			Modified: func(string) uint64 { return s.app.Modified }, Logger: hclog.NewNullLogger()})
+		defer s.keeper.work.Wait()
+		for _, name := range []string{s.first, s.second} {
+			s.commit(name)
+			s.follow()
 		}
-		deploy(first)
-		asset, openErr := k.Open(t.Context(), "web", path)
-		if err = openErr; err == nil {
-			text, err = io.ReadAll(asset.Content)
+		s.keeper.work.Wait()
+		test(t, s)
+	})
+}
+
+// commit makes a release of which the keeper does not know yet.
+func (s *deployedSite) commit(name string) {
+	if s.app.Release > 0 {
+		s.history = append(s.history, spec.Past{App: s.app})
+	}
+	s.app.Release, s.app.Modified, s.app.Bundle.Name = s.app.Release+1, s.app.Modified+1, name
+}
+
+func (s *deployedSite) follow(neighbours ...spec.App) {
+	c := clusterOf(append(neighbours, s.app)...)
+	c.History = map[string][]spec.Past{"web": s.history}
+	s.keeper.follow(s.t.Context(), nil, c, true)
+}
+
+// request asks as the engine does, and returns when the request has its answer or waits.
+func (s *deployedSite) request(folder, path string) <-chan bool {
+	found := make(chan bool, 1)
+	go func() { found <- s.keeper.Look("web", folder, []byte(path)) && s.keeper.Find("web", folder, path) }()
+	synctest.Wait()
+	return found
+}
+
+func TestReturningReleaseAnswersWhileItsManifestLoads(t *testing.T) {
+	withTwoReleases(t, "/plain.js", secondScript, func(t *testing.T, s *deployedSite) {
+		s.running, s.loadTime = []uint64{2}, maxWait+time.Second
+		s.commit(s.first)
+		s.follow()
+		if _, err := s.keeper.Open(t.Context(), "web", "/plain.js"); err != nil || !<-s.request("", "/plain.js") {
+			t.Errorf("the file is not answered: %v", err)
 		}
 	})
-	return text, err
 }
 
-func TestFileThatWasFoundOpensAfterARollback(t *testing.T) {
-	for _, path := range []string{"/first-0a1b2c3d.js", "/plain.js"} {
-		for _, secondFile := range []string{"public/second-0a1b2c3d.js", "no-assets.txt"} {
-			if text, err := openAcrossRollback(t, time.Second, path, secondFile); string(text) != "first" {
-				t.Errorf("%s, back from a release with %s: got %q, %v", path, secondFile, text, err)
-			}
+func TestWeaklyHashedScriptWaitsForTheReturningManifest(t *testing.T) {
+	withTwoReleases(t, firstScript, "/main-abcdefgh.js", func(t *testing.T, s *deployedSite) {
+		s.running = []uint64{2}
+		s.commit(s.first)
+		if s.follow(); !<-s.request("", "/main-abcdefgh.js") {
+			t.Error("the script is left to workers that may lack it")
 		}
+	})
+}
+
+func TestFoundFileWaitsWhileANeighbourMakesItsManifestLoadAgain(t *testing.T) {
+	for loadTime, want := range map[time.Duration]error{time.Second: nil, maxWait + time.Second: context.DeadlineExceeded} {
+		withTwoReleases(t, "/plain.js", secondScript, func(t *testing.T, s *deployedSite) {
+			s.loadTime = loadTime
+			s.follow(siteApp("admin", "npm start"))
+			if _, err := s.keeper.Open(t.Context(), "web", "/plain.js"); !errors.Is(err, want) {
+				t.Errorf("with a manifest after %v: got %v, want %v", loadTime, err, want)
+			}
+		})
 	}
 }
 
-func TestFileIsNotCalledMissingWhileItsManifestIsLate(t *testing.T) {
-	_, err := openAcrossRollback(t, maxWait+time.Second, "/first-0a1b2c3d.js", "no-assets.txt")
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("got %v, want an error that a client may retry", err)
-	}
+func TestRequestWithTheFormerFolderGetsThePresentScript(t *testing.T) {
+	withTwoReleases(t, firstScript, "/index.html", func(t *testing.T, s *deployedSite) {
+		s.commit(s.first)
+		s.follow()
+		if s.keeper.work.Wait(); !<-s.request(s.second, firstScript) {
+			t.Error("the script is left to the app")
+		}
+		if <-s.request(s.first, firstScript) || <-s.request("", firstScript) {
+			t.Error("a script of the only release is taken from the app")
+		}
+	})
 }
 
 func TestScriptWaitsUntilTheTableFollowsARollback(t *testing.T) {
-	const script = "/second-0a1b2c3d.js"
-	chunks := newChunks(t)
-	first, second := chunks.pack(t, "no-assets.txt"), chunks.pack(t, "public"+script)
-	synctest.Test(t, func(t *testing.T) {
-		k, deploy := newFollowingKeeper(t, chunks)
-		deploy(first)
-		deploy(second)
-		k.work.Wait()
-		latest := uint64(2)
-		reach := func(index uint64) {
-			k.setProgress(&progress{index: index, latest: func() uint64 { return latest }, replaced: make(chan struct{})})
-		}
-		if reach(2); k.Look("web", []byte(script)) {
-			t.Fatal("a script of the only release is taken from the app")
-		}
-		if latest = 3; k.Look("web", []byte("/index.html")) {
+	withTwoReleases(t, firstScript, secondScript, func(t *testing.T, s *deployedSite) {
+		s.commit(s.first)
+		script, page := s.request("", secondScript), s.request("", "/index.html")
+		if len(page) == 0 {
 			t.Error("a page waits for the table")
 		}
-		var requests sync.WaitGroup
-		for path, want := range map[string]bool{script: true, "/unknown-0a1b2c3d.js": false} {
-			requests.Go(func() {
-				begun := time.Now()
-				if got := k.Look("web", []byte(path)) && k.Find("web", path); got != want || time.Since(begun) > 0 {
-					t.Errorf("%s: found = %v after %v, want %v without a timeout", path, got, time.Since(begun), want)
-				}
-			})
+		if s.follow(); !<-script {
+			t.Error("the script is left to workers that may lack it")
 		}
-		synctest.Wait()
-		latest = 4 // later changes must not keep these requests waiting
-		deploy(first)
-		reach(3)
-		requests.Wait()
+	})
+}
+
+func TestFormerFileEndsAtTheCommitThatRemovesItsGuard(t *testing.T) {
+	withTwoReleases(t, "/plain.js", secondScript, func(t *testing.T, s *deployedSite) {
+		s.commit(s.second)
+		s.app.Web.Rules.Allow = nil
+		found := s.request("", "/plain.js")
+		s.follow()
+		if _, err := s.keeper.Open(t.Context(), "web", "/plain.js"); <-found || !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the file is answered without its guard: %v", err)
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package assets
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -24,6 +25,7 @@ type site struct {
 	saved   []byte           // what the ledger's file holds
 	// hadSeveral is set once there was a second release. From then on a request may be between Find and Open at any change.
 	hadSeveral bool
+	modified   uint64 // of the app, when the ledger last followed it
 
 	saving     bool // a goroutine writes it
 	stopAsking context.CancelFunc
@@ -33,8 +35,9 @@ type site struct {
 // load is how far a release is here.
 type load struct {
 	manifest *manifest
-	failed   bool // requests do not wait for it any more
-	fetched  bool // the chunks of its assets are on this server
+	standIn  *manifest // the trimmed one of a release that has come back; it answers while manifest is nil
+	failed   bool      // requests do not wait for it any more
+	fetched  bool      // the chunks of its assets are on this server
 	// cancel is not nil while a goroutine works for it.
 	cancel context.CancelFunc
 }
@@ -44,13 +47,14 @@ func (s *site) needsManifests() bool { return s.hadSeveral || s.asks > 0 }
 
 // settle applies time and limits to the ledger, and returns the table for requests. dropped counts releases beyond a limit.
 func (s *site) settle(now time.Time) (t *table, dropped int) {
-	t = &table{replaced: make(chan struct{}), pending: s.asks > maxAsks-awaitedAsks}
+	t = &table{replaced: make(chan struct{}), pending: s.asks > maxAsks-awaitedAsks, modified: s.modified}
 	var kept []api.AssetRelease
 	var budget formerBudget
 	loads, loading := make(map[string]*load), false
 	for _, r := range dropOutdated(s.ledger.Releases, s.keep, now) {
 		if !meetsConditions(s.ledger.Releases[0], r) { // it still serves, but nothing of it is public any more
-			t.unloaded, kept = t.unloaded+1, append(kept, r)
+			t.add(r, &load{})
+			kept = append(kept, r)
 			continue
 		}
 		l := s.loadOf(r)
@@ -66,7 +70,7 @@ func (s *site) settle(now time.Time) (t *table, dropped int) {
 				continue
 			}
 		}
-		t.add(r, l.manifest)
+		t.add(r, l)
 		kept, loads[keyOf(r)], loading = append(kept, r), l, loading || l.manifest == nil && !l.failed
 	}
 	for key, l := range s.loads {
@@ -103,14 +107,16 @@ func (b *formerBudget) take(m *manifest) bool {
 	return b.releases == 1 || b.releases <= maxFormerReleases && b.files <= maxFormerFiles && b.bytes <= maxFormerBytes
 }
 
-func (t *table) add(r api.AssetRelease, m *manifest) {
-	switch {
-	case m != nil && isServing(r):
-		t.serving = append(t.serving, m)
-	case m != nil:
-		t.former = append(t.former, m)
-	case isServing(r):
+func (t *table) add(r api.AssetRelease, l *load) {
+	if isServing(r) {
+		if t.bundles = append(t.bundles, r.Bundle); l.manifest != nil {
+			t.serving = append(t.serving, l.manifest)
+			return
+		}
 		t.unloaded++
+	}
+	if m := cmp.Or(l.manifest, l.standIn); m != nil {
+		t.former = append(t.former, m)
 	}
 }
 
@@ -124,7 +130,9 @@ func (s *site) loadOf(r api.AssetRelease) *load {
 	if l != nil && l.cancel != nil {
 		l.cancel()
 	}
-	s.loads[key] = &load{}
+	if s.loads[key] = new(load); l != nil {
+		s.loads[key].standIn = l.manifest
+	}
 	return s.loads[key]
 }
 

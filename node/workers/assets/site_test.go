@@ -139,12 +139,12 @@ func TestOnlyHashedScriptsWaitForAManifest(t *testing.T) {
 }
 
 func TestSiteWithOneReleaseAllocatesNothing(t *testing.T) {
-	l, k, path := newTimeline(), &Keeper{}, []byte(scriptOf(1))
+	l, k, path := newTimeline(), &Keeper{o: Options{Modified: neverModified}}, []byte(scriptOf(1))
 	l.propose(false)
 	table, _, _ := l.follow()
 	app := l.view.app.Name
 	k.tables.Store(app, table)
-	if n := testing.AllocsPerRun(10, func() { k.Look(app, path) }); n > 0 {
+	if n := testing.AllocsPerRun(10, func() { k.Look(app, "", path) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -221,7 +221,7 @@ func TestAppCreatedAgainInheritsNoAssets(t *testing.T) {
 }
 
 func TestCachingOfAssets(t *testing.T) {
-	k := &Keeper{}
+	k := &Keeper{o: Options{Modified: neverModified}}
 	k.tables.Store("web", &table{serving: []*manifest{{files: []assetFile{{url: "/new", immutable: true}}}},
 		former: []*manifest{{files: []assetFile{{url: "/new", immutable: true}, {url: "/old", immutable: true}, {url: "/plain"}}}}})
 	for path, want := range map[string]string{"/new": "max-age=60", "/old": "max-age=31536000, immutable", "/plain": ""} {

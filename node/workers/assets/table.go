@@ -28,6 +28,8 @@ var errTooManyWaiting = errors.New("too many requests wait for assets")
 type table struct {
 	serving, former []*manifest // newest first; those that are loaded
 	unloaded        int         // serving releases that are not, or whose files are no longer public
+	bundles         []string    // of all serving releases
+	modified        uint64      // see site.modified
 	pending         bool        // more is expected in a moment
 	replaced        chan struct{}
 }
@@ -46,7 +48,8 @@ func (t *table) look(path string) (has, sure bool) {
 	}
 	// While a serving release is unknown, it may have other bytes under a name without a hash.
 	if holders > 0 {
-		return holders < len(t.serving) || t.unloaded > 0 && isHashed(path), true
+		has = holders < len(t.serving) || t.unloaded > 0 && isHashed(path)
+		return has, has || t.unloaded == 0 || !t.pending || !isWorthWaiting(path)
 	}
 	isFormer := slices.ContainsFunc(t.former, func(m *manifest) bool { return m.find(path) != nil }) &&
 		!slices.ContainsFunc(t.serving, func(m *manifest) bool { return m.isOpaque(path) })
@@ -54,6 +57,19 @@ func (t *table) look(path string) (has, sure bool) {
 		return true, true
 	}
 	return false, !t.pending || !isWorthWaiting(path)
+}
+
+// isForeign reports whether a request was routed with the folder of a release that does not serve.
+func (t *table) isForeign(folder string) bool {
+	return folder != "" && !slices.Contains(t.bundles, folder)
+}
+
+// lookBeside is look for a path that a release's folder lacks. That release counts as serving: the app need not serve the files of root.
+func (t *table) lookBeside(folder, path string) (has, sure bool) {
+	if t.isForeign(folder) && slices.ContainsFunc(t.serving, func(m *manifest) bool { return m.find(path) != nil }) {
+		return true, true
+	}
+	return t.look(path)
 }
 
 // holds is look for a request that must be answered here, even if all serving releases have its file.
@@ -79,28 +95,36 @@ func (k *Keeper) tableOf(app string) *table {
 	return found
 }
 
+// isBehind reports whether a table has yet to follow a version of its app.
+func (k *Keeper) isBehind(t *table, modified uint64) bool {
+	return t.modified < modified && !k.stopped.Load()
+}
+
 // Look implements files.Assets. It allocates nothing for a site that has one release, or for a path without an ending.
-func (k *Keeper) Look(app string, path []byte) bool {
+func (k *Keeper) Look(app, folder string, path []byte) bool {
 	if bytes.IndexByte(path, '.') < 0 {
 		return false
 	}
-	p := k.progress.Load() // before the table, which is then at least as new
-	t, isBehind := k.tableOf(app), p.isBefore(p.latestIndex())
-	if t == nil || t.isIdle() && !isBehind {
+	t := k.tableOf(app)
+	if t == nil {
+		return false
+	}
+	isBehind := k.isBehind(t, k.o.Modified(app))
+	if t.isIdle() && !isBehind && !t.isForeign(folder) {
 		return false
 	}
 	decoded, err := url.PathUnescape(string(path))
-	has, sure := t.look(decoded)
+	has, sure := t.lookBeside(folder, decoded)
 	return err == nil && (has || !sure || isBehind && isWorthWaiting(decoded))
 }
 
 // Find implements files.Assets. It fetches the file's chunks, so that the app can still be asked if they do not arrive.
-func (k *Keeper) Find(app, path string) bool {
+func (k *Keeper) Find(app, folder, path string) bool {
 	decoded, err := url.PathUnescape(path)
 	if err != nil {
 		return false
 	}
-	t, err := k.awaitTable(app, decoded, (*table).look)
+	t, err := k.awaitTable(app, decoded, func(t *table, path string) (has, sure bool) { return t.lookBeside(folder, path) })
 	if err != nil {
 		return false
 	}
@@ -111,17 +135,12 @@ func (k *Keeper) Find(app, path string) bool {
 // awaitTable returns the first table in which look has a file. It fails with fs.ErrNotExist if look is sure that there is none.
 func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, sure bool)) (*table, error) {
 	var limit <-chan time.Time
-	for index := k.progress.Load().latestIndex(); ; {
-		p, t := k.progress.Load(), k.tableOf(app)
-		if t == nil {
-			return nil, fs.ErrNotExist
-		}
-		changed := t.replaced
+	modified := k.o.Modified(app) // once, so that later changes do not keep the request waiting
+	for t := k.tableOf(app); t != nil; t = k.tableOf(app) {
 		switch has, sure := look(t, path); {
+		case k.isBehind(t, modified) && (has || isWorthWaiting(path)): // a file that it has may no longer be public
 		case has:
 			return t, nil
-		case p.isBefore(index) && isWorthWaiting(path):
-			changed = p.replaced
 		case sure:
 			return nil, fs.ErrNotExist
 		}
@@ -132,12 +151,13 @@ func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, su
 			defer k.waiting.Add(-1)
 		}
 		select {
-		case <-changed:
+		case <-t.replaced:
 		case <-limit:
 			k.counts.failed.Add(1)
 			return nil, context.DeadlineExceeded
 		}
 	}
+	return nil, fs.ErrNotExist
 }
 
 // beginWaiting counts a request that waits, and reports whether there is room for it.
