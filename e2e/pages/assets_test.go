@@ -98,6 +98,27 @@ func TestRollbacksLoseNoScript(t *testing.T) {
 	}
 }
 
+func TestScriptOfACrashingReleaseOutlastsTheRollback(t *testing.T) {
+	s, crash := newShop(t, 1, programKeys+", instances: 1"), filepath.Join(t.TempDir(), "crash")
+	s.release("1")
+	s.Write("server.js", fmt.Sprintf("const check = () => require('fs').existsSync(%q) && process.exit(1);", crash)+
+		"check(); setInterval(check, 20);"+shopServer)
+	s.release("2")
+	if err := os.WriteFile(crash, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	suite.Ready(t, s.N, 0, time.Minute)
+	defer s.startFetching("2")()
+	s.N.Must("rollback", "shop")
+}
+
+func TestDeploySuggestsNoFolderThatAnotherAppKeeps(t *testing.T) {
+	s := newShop(t, 1, programKeys+" }, { name: api, script: server.js, hosts: [api.test], tls: off, env: { PORT: 3001 }")
+	if r := s.release("1"); strings.Contains(r.Out+r.Err, "are not kept") {
+		t.Errorf("got %s%s", r.Out, r.Err)
+	}
+}
+
 func TestDamagedChunksAndLedgerComeFromAPeer(t *testing.T) {
 	s := newShop(t, 2, programKeys)
 	s.release("1")

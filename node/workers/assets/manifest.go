@@ -48,14 +48,20 @@ const (
 	frameworkRule
 )
 
-// listRules returns the public folders of a bundle. Those that the user has named come first.
-func listRules(ctx context.Context, b *openBundle, layout api.AssetLayout) (rules []rule, err error) {
+// listNamedRules returns the folders of the keys assets and root.
+func listNamedRules(layout api.AssetLayout) (rules []rule) {
 	for _, prefix := range slices.Sorted(maps.Keys(layout.Folders)) {
 		rules = append(rules, rule{prefix, layout.Folders[prefix], namedRule})
 	}
 	if layout.Root != "" {
 		rules = append(rules, rule{"/", layout.Root, rootRule})
 	}
+	return rules
+}
+
+// listRules returns the public folders of a bundle. Those that the user has named come first.
+func listRules(ctx context.Context, b *openBundle, layout api.AssetLayout) (rules []rule, err error) {
+	rules = listNamedRules(layout)
 	for _, found := range recognizeBuilds(b.index, layout.Builds) {
 		prefixes, err := found.readPrefixes(ctx, b, layout)
 		if err != nil {

@@ -63,7 +63,7 @@ func makeReport(ctx context.Context, chunks Chunks, c *spec.Cluster, app spec.Ap
 		}
 		report.Unlisted = map[string]string{prefixes[0]: path.Join(others[0].dir, others[0].public)}
 	} else if !app.Serves() {
-		report.Unlisted = findUnlisted(b, rules, append(others, builds...), scripts)
+		report.Unlisted = findUnlisted(b, slices.Concat(rules, listRivalRules(c, app)), append(others, builds...), scripts)
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(app.Web.Assets.Folders)) {
 		isBelow := func(f assetFile) bool { return strings.HasPrefix(f.url, strings.TrimSuffix(prefix, "/")+"/") }
@@ -85,6 +85,14 @@ func isSureOfAnother(c *spec.Cluster, app spec.App, b build) bool {
 	return slices.ContainsFunc(listRivals(c, app), func(rival spec.App) bool {
 		return claimBuilds(rival)[b.dir] || layoutOf(rival).Root == path.Join(b.dir, b.public)
 	})
+}
+
+// listRivalRules returns the folders that other apps of the project name. A hint must not offer them to this app.
+func listRivalRules(c *spec.Cluster, app spec.App) (rules []rule) {
+	for _, rival := range listRivals(c, app) {
+		rules = append(rules, listNamedRules(layoutOf(rival))...)
+	}
+	return rules
 }
 
 // listScripts returns the files of the bundle that an app's command names.
