@@ -47,8 +47,8 @@ type keeper struct {
 	events       chan linkEvent
 	loadsChanged bool
 	due          struct {
-		gossip, reconnect, flush time.Time
-		last                     gossipedLoad
+		gossip, reconnect, flush, link time.Time
+		last                           gossipedLoad
 	}
 
 	reconnecting atomic.Bool
@@ -80,6 +80,7 @@ func (k *keeper) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-restChanged:
+			k.settle(ctx) // a client needs the links that were put off
 		case <-followersChanged:
 		case <-k.inbox.poke:
 			k.read(k.inbox.take())

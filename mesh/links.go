@@ -11,7 +11,8 @@ const linkEvents = 256
 // tend opens load streams to the peers of the aperture and drops those to others.
 func (k *keeper) tend(ctx context.Context, now time.Time) {
 	wanted := make(map[string]bool)
-	for _, name := range aperture(k.facts.self.Name, k.roster.peers(k.facts.cluster()), int(k.width.Load())) {
+	peers := k.roster.peers(k.facts.cluster())
+	for _, name := range aperture(k.facts.self.Name, peers, int(k.width.Load())) {
 		wanted[name] = true
 	}
 	for name, l := range k.links {
@@ -20,7 +21,7 @@ func (k *keeper) tend(ctx context.Context, now time.Time) {
 		}
 	}
 	for name := range wanted {
-		if k.links[name] != nil {
+		if k.links[name] != nil || len(peers) >= fullMesh && !k.takeLinkTurn(now) {
 			continue
 		}
 		e := k.roster.entries[name]
@@ -33,6 +34,19 @@ func (k *keeper) tend(ctx context.Context, now time.Time) {
 		k.links[name] = l
 		k.wait.Go(func() { l.run(linkCtx) })
 	}
+}
+
+// linkInterval is the time between two new links of a node without clients in a large cluster. When many servers start at once, the
+// handshakes of all links would delay probes, and each false failure would cause more of them.
+const linkInterval = 500 * time.Millisecond
+
+// takeLinkTurn reports whether a link may be opened now.
+func (k *keeper) takeLinkTurn(now time.Time) bool {
+	if wanted, _ := k.mesh.pace.get(); wanted != paceEach && !k.mesh.isAlert() && now.Before(k.due.link) {
+		return false
+	}
+	k.due.link = now.Add(linkInterval)
+	return true
 }
 
 // unlink ends a link; what it still had to say is not heard any more.
