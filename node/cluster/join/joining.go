@@ -115,7 +115,7 @@ func (j *Joiner) Run(ctx context.Context) {
 		}
 		j.tried.Store(true)
 		pause := seekEvery
-		if fresh || !settled || j.Cluster.Alive() <= 1 {
+		if fresh && !j.isOneOfMany() || !settled || j.Cluster.Alive() <= 1 {
 			pause = joinEvery
 		}
 		t := time.NewTimer(pause)
@@ -142,6 +142,17 @@ func (j *Joiner) Rejoined() bool { return j.tried.Load() || j.Cluster.Alive() > 
 
 // greetings is how many addresses are greeted in one round at the most (count).
 const greetings = 8
+
+// Beyond manyMembers, each server greets less: together they still reach every address, and the seed has time to lead.
+const (
+	manyMembers        = 17
+	greetingsAmongMany = 2
+)
+
+// isOneOfMany reports whether this server can leave most greetings to others. One that doubts its own address needs the answers itself.
+func (j *Joiner) isOneOfMany() bool {
+	return j.Cluster.Alive() > manyMembers && (j.contacts.follower == nil || !j.contacts.follower.IsInDoubt())
+}
 
 // targets are the addresses to greet in this round: servers of the configuration and join addresses, a random few if they are many. Living
 // members are among them: a server whose disk was wiped answers to its old name, and only a greeting tells that it is another.
@@ -177,9 +188,13 @@ func (j *Joiner) targets(ctx context.Context, by *names) []string {
 		}
 		add(addr, forms)
 	}
-	if len(out) > greetings {
+	most := greetings
+	if j.isOneOfMany() {
+		most = greetingsAmongMany
+	}
+	if len(out) > most {
 		rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-		out = out[:greetings]
+		out = out[:most]
 	}
 	return out
 }

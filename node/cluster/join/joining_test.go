@@ -72,6 +72,14 @@ func TestTargetsOfARound(t *testing.T) {
 		if got := j.targets(t.Context(), newNames(&lookUps)); len(got) != greetings {
 			t.Errorf("got %v, want %d addresses", got, greetings)
 		}
+		many := make(map[string]mesh.Member)
+		for i := range manyMembers + 1 {
+			many[fmt.Sprint("h", i)] = mesh.Member{Status: mesh.Alive}
+		}
+		j.Cluster.SetMembers(many)
+		if got := j.targets(t.Context(), newNames(&lookUps)); len(got) != greetingsAmongMany {
+			t.Errorf("among many: got %v, want %d addresses", got, greetingsAmongMany)
+		}
 		for status, want := range map[mesh.Status]bool{mesh.Alive: true, mesh.Suspect: false} {
 			j.Cluster.SetMembers(map[string]mesh.Member{"h2": {Name: "h2", ID: j.ID, Status: status}})
 			if got := j.areAllServersAlive(); got != want {
