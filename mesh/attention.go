@@ -38,8 +38,9 @@ func (p pace) silenceLimit() time.Duration {
 
 // attention is how closely this node follows its peers.
 type attention struct {
-	pace signal[pace]
-	idle signal[bool] // see idle.go
+	pace   signal[pace]
+	idle   signal[bool] // see idle.go
+	noApps signal[bool] // see SetHasApps
 
 	alertUntil atomic.Pointer[time.Time] // see StayAlert; nil = it was never called
 	endPauses  context.CancelFunc        // for good: a node that leaves waits for gossip

@@ -19,7 +19,7 @@ func untilTick(d time.Duration) time.Duration {
 	return now.Truncate(d).Add(d).Sub(now)
 }
 
-// allLinksStream reports whether every load stream that this node wants is alive.
+// allLinksStream reports whether every load stream that this node has opened is alive.
 func (k *keeper) allLinksStream() bool {
 	for name := range k.links {
 		if e := k.roster.entries[name]; e == nil || !e.streaming {

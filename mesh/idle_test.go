@@ -184,12 +184,12 @@ func TestIdleMeshGossipsChanges(t *testing.T) {
 	})
 }
 
-func TestNodeWithoutClientsOpensManyLinksInTurn(t *testing.T) {
+func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const others, aperture = 17, 16
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 		peers, _ := w.idleCluster(others)
-		for i, getsClient := range []bool{true, false} {
+		for i, getsApp := range []bool{true, false} {
 			p := w.start(node(others+i), nil)
 			countLinks := func() (up int) {
 				for _, l := range p.Loads() {
@@ -200,19 +200,20 @@ func TestNodeWithoutClientsOpensManyLinksInTurn(t *testing.T) {
 				return up
 			}
 			p.Rest(true)
+			p.SetHasApps(false)
 			w.join(p, peers[0])
 			<-time.After(2 * time.Second)
 			if up := countLinks(); up == 0 || up == aperture {
 				t.Errorf("%d links after 2 s, want some of %d", up, aperture)
 			}
 			limit := 20 * time.Second
-			if getsClient {
-				p.Rest(false)
+			if getsApp {
+				p.SetHasApps(true)
 				limit = 50 * time.Millisecond
 			}
 			<-time.After(limit)
 			if up := countLinks(); up != aperture {
-				t.Errorf("with a client: %v; %d links after %v, want %d", getsClient, up, limit, aperture)
+				t.Errorf("with an app: %v; %d links after %v, want %d", getsApp, up, limit, aperture)
 			}
 		}
 	})

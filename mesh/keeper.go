@@ -68,6 +68,7 @@ func (k *keeper) run(ctx context.Context) {
 	defer k.wait.Wait()
 	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
+	_, appsChanged := k.mesh.noApps.get()
 	for wasIdle := false; ; {
 		wanted, restChanged := k.mesh.pace.get()
 		followed, followersChanged := k.mesh.report.beats[paceEach].used.get()
@@ -80,7 +81,9 @@ func (k *keeper) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-restChanged:
-			k.settle(ctx) // a client needs the links that were put off
+		case <-appsChanged:
+			_, appsChanged = k.mesh.noApps.get()
+			k.settle(ctx) // clients need the links that were put off
 		case <-followersChanged:
 		case <-k.inbox.poke:
 			k.read(k.inbox.take())

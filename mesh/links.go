@@ -36,13 +36,16 @@ func (k *keeper) tend(ctx context.Context, now time.Time) {
 	}
 }
 
-// linkInterval is the time between two new links of a node without clients in a large cluster. When many servers start at once, the
+// linkInterval is the time between two new links of a node without apps in a large cluster. When many servers start at once, the
 // handshakes of all links would delay probes, and each false failure would cause more of them.
 const linkInterval = 500 * time.Millisecond
 
+// SetHasApps says whether this node knows of an app. Without one it can have no client, so its links are not urgent.
+func (m *Mesh) SetHasApps(has bool) { m.noApps.set(!has) }
+
 // takeLinkTurn reports whether a link may be opened now.
 func (k *keeper) takeLinkTurn(now time.Time) bool {
-	if wanted, _ := k.mesh.pace.get(); wanted != paceEach && !k.mesh.isAlert() && now.Before(k.due.link) {
+	if noApps, _ := k.mesh.noApps.get(); noApps && !k.mesh.isAlert() && now.Before(k.due.link) {
 		return false
 	}
 	k.due.link = now.Add(linkInterval)

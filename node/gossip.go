@@ -153,6 +153,7 @@ func (n *Node) onConflict(existing, other mesh.Member) {
 func (n *Node) followCluster(ctx context.Context) {
 	known, reported := "", uint64(0)
 	for c := range n.cluster.Store.Watch(ctx) {
+		n.cluster.Gossip.SetHasApps(c.Apps.Len() > 0)
 		if c.ID != known || c.Index >= reported+reportAfter {
 			reported = c.Index
 			n.reportSoon() // the leader waits for word that this server has the configuration
