@@ -10,7 +10,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"meshnode/balancer"
 	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/proxy/relay"
 )
@@ -89,5 +91,37 @@ func TestRequestThatWaitedThroughARollbackGetsItsAsset(t *testing.T) {
 		if text := string(got); err != nil || !strings.HasPrefix(text, "HTTP/1.1 200") || strings.HasSuffix(text, "worker") != byWorker {
 			t.Errorf("%s: got %q, %v; want it from the worker: %v", request, got, err, byWorker)
 		}
+	}
+}
+
+func TestRequestReturnsToAFullQueueAfterAskingTheAssets(t *testing.T) {
+	files := &lateAssets{someFiles: newSomeFiles(t)}
+	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}})
+	p, set := s.bal.Picker("shop"), balancer.DefaultSettings()
+	set.MaxConnections, set.Queue, set.QueueTimeout = 1, 1, time.Hour
+	p.Configure(set)
+	s.worker("w", hello)
+	claim, err := p.Pick(balancer.PickInfo{Now: time.Now()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	claim.Taken()
+	conn := s.send("GET /other HTTP/1.1\r\n" + shopEnd)
+	s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiter != nil })
+	var other *balancer.Waiter
+	s.onLoop(func(c *client) bool {
+		files.rolledBack.Store(true)
+		c.x.place()
+		other, err = p.Wait(time.Now(), false, nil)
+		return true
+	})
+	if err != nil {
+		t.Fatalf("another client cannot take the place: %v", err)
+	}
+	defer p.Leave(other, false)
+	s.onLoop(func(c *client) bool { return c.x == nil || c.x.waiter != nil })
+	claim.Done(balancer.DoneInfo{Now: time.Now()})
+	if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.1 200") {
+		t.Errorf("got %q, %v; want the worker's answer", got, err)
 	}
 }
