@@ -19,12 +19,13 @@ type record struct {
 	status   int
 	cause    string // see Cause; empty for a response of the app
 
-	stalled  bool // the client has held the response up
-	heldBack bool // the worker has held the body of the request up
-	noWorker bool // it has had to wait because the app had no worker at all
-	dropped  bool // a peer's worker has ended the connection without a response
-	overdue  bool // it was counted as that
-	counted  bool
+	stalled   bool // the client has held the response up
+	heldBack  bool // the worker has held the body of the request up
+	noWorker  bool // it has had to wait because the app had no worker at all
+	wasQueued bool // it has left the queue to ask the assets
+	dropped   bool // a peer's worker has ended the connection without a response
+	overdue   bool // it was counted as that
+	counted   bool
 
 	callStatus string // the grpc-status in the head of the answer; a call with messages has it in the trailers
 }
