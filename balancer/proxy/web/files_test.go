@@ -97,18 +97,11 @@ func TestRequestThatWaitedThroughARollbackGetsItsAsset(t *testing.T) {
 func TestRequestReturnsToAFullQueueAfterAskingTheAssets(t *testing.T) {
 	files := &lateAssets{someFiles: newSomeFiles(t)}
 	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}})
-	p, set := s.bal.Picker("shop"), balancer.DefaultSettings()
-	set.MaxConnections, set.Queue, set.QueueTimeout = 1, 1, time.Hour
-	p.Configure(set)
-	s.worker("w", hello)
-	claim, err := p.Pick(balancer.PickInfo{Now: time.Now()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	claim.Taken()
+	p, claim := s.addBusyWorker()
 	conn := s.send("GET /other HTTP/1.1\r\n" + shopEnd)
 	s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiter != nil })
 	var other *balancer.Waiter
+	var err error
 	s.onLoop(func(c *client) bool {
 		files.rolledBack.Store(true)
 		c.x.place()

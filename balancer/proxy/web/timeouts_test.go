@@ -174,20 +174,28 @@ func countingGate(entered, left *int) func(netip.Addr) func() {
 	}
 }
 
+// addBusyWorker gives the shop a worker whose only place is taken by the returned claim, and a queue for one request.
+func (s *site) addBusyWorker() (*balancer.Picker, balancer.PickResult) {
+	s.t.Helper()
+	p, set := s.bal.Picker("shop"), balancer.DefaultSettings()
+	set.MaxConnections, set.Queue, set.QueueTimeout = 1, 1, time.Hour
+	p.Configure(set)
+	s.worker("w", hello)
+	claim, err := p.Pick(balancer.PickInfo{Now: time.Now()})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	claim.Taken()
+	return p, claim
+}
+
 func TestQueueOfRequests(t *testing.T) {
 	const request = "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n"
 	for _, end := range []string{"room", "timeout", "client leaves"} {
 		t.Run(end, func(t *testing.T) {
 			s := newSite(t, "a")
-			p, set := s.bal.Picker("shop"), balancer.DefaultSettings()
-			set.MaxConnections, set.Queue, set.QueueTimeout = 1, 1, time.Hour
-			p.Configure(set)
-			s.worker("w", hello)
-			claim, err := p.Pick(balancer.PickInfo{Now: time.Now()})
-			if err != nil {
-				t.Fatal(err)
-			}
-			claim.Taken()
+			p, claim := s.addBusyWorker()
+			set := p.Settings()
 			conn := s.send(request)
 			s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiter != nil })
 			if got := s.ask(request); !strings.Contains(got, textBusy) {
