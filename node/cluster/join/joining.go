@@ -125,7 +125,7 @@ func (j *Joiner) Run(ctx context.Context) {
 			t.Stop()
 			return
 		}
-		inDoubt := j.contacts.follower != nil && j.contacts.follower.IsInDoubt()
+		inDoubt := j.doubtsAddress()
 		if pause == seekEvery && complete && !inDoubt && j.areAllServersAlive() { // each greeting costs a TLS handshake
 			select {
 			case <-changes:
@@ -151,7 +151,11 @@ const (
 
 // isOneOfMany reports whether this server can leave most greetings to others. One that doubts its own address needs the answers itself.
 func (j *Joiner) isOneOfMany() bool {
-	return j.Cluster.Alive() > manyMembers && (j.contacts.follower == nil || !j.contacts.follower.IsInDoubt())
+	return j.Cluster.Alive() > manyMembers && !j.doubtsAddress()
+}
+
+func (j *Joiner) doubtsAddress() bool {
+	return j.contacts.follower != nil && j.contacts.follower.IsInDoubt()
 }
 
 // targets are the addresses to greet in this round: servers of the configuration and join addresses, a random few if they are many. Living
