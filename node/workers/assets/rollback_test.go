@@ -32,7 +32,7 @@ type deployedSite struct {
 }
 
 func (s *deployedSite) Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {
-	time.Sleep(s.loadTime)
+	time.Sleep(s.loadTime) // a slow peer, on the fake clock of the bubble
 	return s.localChunks.Open(ctx, name)
 }
 
