@@ -271,8 +271,9 @@ func (l *listener) accept4() (fd int, client netip.AddrPort, err error) {
 // stop ends accepting: first what waits in the backlog is served, then the socket is closed.
 func (l *listener) stop() {
 	if l.ending.CompareAndSwap(false, true) {
-		close(l.halt)
+		// The deadline comes first: closing a file outside Go's poller does not wait for this call, which would keep the port open.
 		_ = l.file.SetReadDeadline(time.Unix(1, 0))
+		close(l.halt)
 	}
 }
 
