@@ -39,7 +39,7 @@ type Keeper struct {
 	tables  sync.Map // *table by app
 	idle    idleFlags
 	waiting atomic.Int32
-	stopped atomic.Bool // Run has ended, so no table will catch up
+	stopped chan struct{} // closed when Run has ended, so no table will catch up
 	counts  struct{ served, failed, dropped atomic.Uint64 }
 	checks  chan struct{} // has a value when due has names
 	work    sync.WaitGroup
@@ -61,7 +61,7 @@ type ledgerFile struct {
 
 // New reads the ledgers of the former run. Requests for their assets wait for Run.
 func New(o Options) *Keeper {
-	k := &Keeper{o: o, sites: make(map[string]*site), checks: make(chan struct{}, 1),
+	k := &Keeper{o: o, sites: make(map[string]*site), checks: make(chan struct{}, 1), stopped: make(chan struct{}),
 		loadingServing: make(chan struct{}, maxLoading), loadingFormer: make(chan struct{}, maxLoading)}
 	wholefile.Sweep(o.Folder)
 	entries, _ := os.ReadDir(o.Folder) // the first ledger makes the folder
@@ -80,7 +80,7 @@ func New(o Options) *Keeper {
 // Run follows the configuration until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	defer k.work.Wait()
-	defer k.stopped.Store(true)
+	defer close(k.stopped)
 	var before *spec.Cluster
 	catchingUp := k.o.Cluster.Store.Current()
 	for changes := k.o.Cluster.Store.Watch(ctx); ; {

@@ -148,3 +148,16 @@ func TestFormerFileEndsAtTheCommitThatRemovesItsGuard(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitingRequestGetsItsFileWhenTheKeeperStops(t *testing.T) {
+	withTwoReleases(t, firstScript, secondScript, func(t *testing.T, s *deployedSite) {
+		s.commit(s.second)
+		found := s.request("", firstScript)
+		if len(found) > 0 {
+			t.Fatal("the request does not wait for the table")
+		}
+		if close(s.keeper.stopped); !<-found {
+			t.Error("the script is left to workers that lack it")
+		}
+	})
+}

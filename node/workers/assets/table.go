@@ -97,7 +97,12 @@ func (k *Keeper) tableOf(app string) *table {
 
 // isBehind reports whether a table has yet to follow a version of its app.
 func (k *Keeper) isBehind(t *table, modified uint64) bool {
-	return t.modified < modified && !k.stopped.Load()
+	select {
+	case <-k.stopped:
+		return false
+	default:
+		return t.modified < modified
+	}
 }
 
 // Look implements files.Assets. It allocates nothing for a site that has one release, or for a path without an ending.
@@ -136,6 +141,7 @@ func (k *Keeper) Find(app, folder, path string) bool {
 func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, sure bool)) (*table, error) {
 	var limit <-chan time.Time
 	modified := k.o.Modified(app) // once, so that later changes do not keep the request waiting
+	stopped := k.stopped
 	for t := k.tableOf(app); t != nil; t = k.tableOf(app) {
 		switch has, sure := look(t, path); {
 		case k.isBehind(t, modified) && (has || isWorthWaiting(path)): // a file that it has may no longer be public
@@ -152,6 +158,8 @@ func (k *Keeper) awaitTable(app, path string, look func(*table, string) (has, su
 		}
 		select {
 		case <-t.replaced:
+		case <-stopped:
+			stopped = nil // the request may still wait for a manifest
 		case <-limit:
 			k.counts.failed.Add(1)
 			return nil, context.DeadlineExceeded
