@@ -19,5 +19,5 @@
 // (nodes that rest), idle.go (less gossip while all do),
 // aperture.go (which peers, beyond 17 nodes), delegate.go and inbox.go (memberlist's callbacks), message.go (user messages in
 // gossip), metadata.go (static facts), watch.go, keys.go (what gossip is encrypted with), transport.go and streams.go (memberlist's wires), marks.go
-// (whether datagrams arrive), config.go (the profile), memberlog.go (what memberlist logs), metrics.go.
+// (whether datagrams arrive), config.go (the profile), queue.go (gossip's queues), memberlog.go (what memberlist logs), metrics.go.
 package mesh

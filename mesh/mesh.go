@@ -114,7 +114,7 @@ func Open(o Options) (*Mesh, error) {
 	if err == nil {
 		m.keys = config.Keyring
 		slowWhileIdle(config, m, o.OnPause)
-		m.list, err = memberlist.Create(config)
+		err = m.startGossip(config)
 	}
 	if err != nil {
 		m.cancel()

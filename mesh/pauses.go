@@ -80,7 +80,7 @@ func (p *pauser) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 // GetBroadcasts implements memberlist.Delegate. Probes ask too, and so does the gossip loop when memberlist has messages of its own.
 // Both have less room than an empty packet, and do not wait.
 func (p *pauser) GetBroadcasts(overhead, limit int) [][]byte {
-	if limit == p.emptyPacket && p.mesh.queue.NumQueued() == 0 {
+	if limit == p.emptyPacket && p.mesh.queue.NumQueued() <= placeholders {
 		interval := p.ifSmall(idleGossipInterval)
 		if p.mesh.isAlert() { // a late refutation would reset its connections
 			interval = probeInterval

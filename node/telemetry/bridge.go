@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -67,6 +68,9 @@ func (b bridge) AddSample(key []string, val float32) { b.to.AddSample(b.sample(k
 func (b bridge) AddSampleWithLabels(key []string, val float32, labels []successor.Label) {
 	if b.isIgnored(labels) {
 		return
+	}
+	if slices.Equal(key[1:], []string{"memberlist", "queue", "broadcasts"}) {
+		val = max(0, val-1) // the placeholder of mesh/queue.go is no message
 	}
 	task := pausedTask{name: key[len(key)-1]}
 	if len(labels) > 0 {

@@ -249,3 +249,11 @@ func TestLogger(t *testing.T) {
 		t.Errorf("line: %s", b.String())
 	}
 }
+
+func TestGossipQueueDepthCountsOnlyMessages(t *testing.T) {
+	m := bridged(t)
+	successor.AddSampleWithLabels([]string{"memberlist", "queue", "broadcasts"}, 3, nil)
+	if got := find(t, m, "meshnode_memberlist_queue_broadcasts"); got.samples == 0 || got.sum != 2*float64(got.samples) {
+		t.Errorf("two messages and the placeholder in each sample: %+v", got)
+	}
+}

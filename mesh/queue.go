@@ -1,0 +1,40 @@
+package mesh
+
+import (
+	"errors"
+	"math"
+	"reflect"
+	"unsafe"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// placeholders is how many entries of a gossip queue are not messages.
+const placeholders = 1
+
+// oversized fits into no datagram, so it never leaves a queue.
+var oversized [math.MaxUint16]byte
+
+// startGossip starts memberlist with queues that never become empty, after which they would lose messages. See decision 23 in DESIGN.md.
+func (m *Mesh) startGossip(config *memberlist.Config) (err error) {
+	if m.list, err = memberlist.Create(config); err != nil {
+		return err
+	}
+	membership, err := findMembershipQueue(m.list)
+	if err != nil {
+		return errors.Join(err, m.list.Shutdown())
+	}
+	for _, queue := range []*memberlist.TransmitLimitedQueue{m.queue, membership} {
+		queue.QueueBroadcast(&broadcast{message: oversized[:]}) // without a name, so that no message replaces it
+	}
+	return nil
+}
+
+// findMembershipQueue returns the queue of memberlist's own messages, which it does not export.
+func findMembershipQueue(list *memberlist.Memberlist) (*memberlist.TransmitLimitedQueue, error) {
+	field := reflect.ValueOf(list).Elem().FieldByName("broadcasts")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*memberlist.TransmitLimitedQueue]() {
+		return nil, errors.New("this version of memberlist has no queue named broadcasts")
+	}
+	return *(**memberlist.TransmitLimitedQueue)(unsafe.Pointer(field.UnsafeAddr())), nil
+}
