@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer"
@@ -121,5 +123,16 @@ func TestForwardWithoutARelayIsRefused(t *testing.T) {
 	}
 	if got, want := n.srv.Stats(), (Stats{Accepted: 2, Closed: 2, Refused: 2, Stopped: 1}); got != want || n.srv.Crossing() != 1 {
 		t.Errorf("got %+v and %d relays, want %+v and 1", got, n.srv.Crossing(), want)
+	}
+}
+
+func TestRefusalNamesTheQueueForAPeer(t *testing.T) {
+	var logged strings.Builder
+	s := &Server{log: hclog.New(&hclog.LoggerOptions{Output: &logged})}
+	client := &conn{s: s, app: app, fd: -1}
+	client.wants(forward.ErrCrowd)
+	client.refuse(balancer.ErrNoTarget)
+	if !strings.Contains(logged.String(), forward.ErrCrowd.Error()) {
+		t.Errorf("the log blames something else: %s", &logged)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/balancer/proxy/forward"
 )
 
 // Resource is something of this server that connections may use up.
@@ -149,10 +151,13 @@ func (c *conn) wants(err error) {
 		of, c.lacks = Descriptors, errDescriptors
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		of, c.lacks = Ports, errPorts
+	case errors.Is(err, forward.ErrCrowd) && before == nil:
+		c.lacks = err
+		return
 	default:
 		return
 	}
-	if before == nil { // it tries again and again
+	if before == nil || errors.Is(before, forward.ErrCrowd) { // it tries again and again
 		c.s.shortages.note(of)
 	}
 	c.s.limitedLog.warn(c.s.log, "this server lacks something for a connection", "app", c.app, "reason", c.lacks)
