@@ -192,7 +192,7 @@ func (m *Mesh) reconnect(addr string) {
 // gossipMessage queues a user message; a newer one of the same name replaces it. The queue is bounded.
 func (m *Mesh) gossipMessage(name string, message []byte) {
 	m.queue.QueueBroadcast(&broadcast{name: name, message: message})
-	if m.queue.NumQueued() > maxQueued {
-		m.queue.Prune(maxQueued)
+	if m.queue.NumQueued() > maxQueued+placeholders {
+		m.queue.Prune(maxQueued + placeholders)
 	}
 }

@@ -2,20 +2,16 @@ package mesh
 
 import (
 	"errors"
-	"math"
 	"reflect"
 	"unsafe"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// placeholders is how many entries of a gossip queue are not messages.
+// placeholders is how many entries of a gossip queue are not messages. node/telemetry/bridge.go subtracts the same number.
 const placeholders = 1
 
-// oversized fits into no datagram, so it never leaves a queue.
-var oversized [math.MaxUint16]byte
-
-// startGossip starts memberlist with queues that never become empty, after which they would lose messages. See decision 23 in DESIGN.md.
+// startGossip starts memberlist with queues that never become empty. One that has been empty loses messages: see decision 23 in DESIGN.md.
 func (m *Mesh) startGossip(config *memberlist.Config) (err error) {
 	if m.list, err = memberlist.Create(config); err != nil {
 		return err
@@ -24,8 +20,9 @@ func (m *Mesh) startGossip(config *memberlist.Config) (err error) {
 	if err != nil {
 		return errors.Join(err, m.list.Shutdown())
 	}
+	oversized := make([]byte, config.UDPBufferSize+1) // fits into no packet, so it never leaves a queue
 	for _, queue := range []*memberlist.TransmitLimitedQueue{m.queue, membership} {
-		queue.QueueBroadcast(&broadcast{message: oversized[:]}) // without a name, so that no message replaces it
+		queue.QueueBroadcast(&broadcast{message: oversized}) // without a name, so that no message replaces it
 	}
 	return nil
 }

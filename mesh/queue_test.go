@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"bytes"
-	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -18,7 +17,8 @@ func openAlone(t *testing.T) *Mesh {
 	t.Helper()
 	network := meshtest.New(meshtest.Options{})
 	host := network.Host("10.0.0.1:7946")
-	o := Options{Self: Member{Name: "n0", ID: "s0-0000", Addr: host.Addr()}, DialGossip: host.Dialer("gossip"), DialLoad: host.Dialer("load")}
+	self := Member{Name: "n0", ID: "s0-0000", Addr: host.Addr()}
+	o := Options{Self: self, DialGossip: host.Dialer("gossip"), DialLoad: host.Dialer("load")}
 	check := func(err error) {
 		if err != nil {
 			t.Fatal(err)
@@ -44,19 +44,19 @@ func openAlone(t *testing.T) *Mesh {
 
 func TestGossipQueuesKeepMessagesOfEqualLength(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := openAlone(t)
+		m, packetSize := openAlone(t), memberlist.DefaultLANConfig().UDPBufferSize
 		membership, err := findMembershipQueue(m.list)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for name, queue := range map[string]*memberlist.TransmitLimitedQueue{"own": m.queue, "memberlist's": membership} {
 			for range retransmitMult { // sends the announcement of this node to its end
-				queue.GetBroadcasts(1, math.MaxUint16)
+				queue.GetBroadcasts(0, packetSize)
 			}
 			for _, message := range []string{"a1", "a2", "b1", "c1"} {
 				queue.QueueBroadcast(&broadcast{name: message[:1], message: []byte(message)})
 			}
-			sent := queue.GetBroadcasts(1, math.MaxUint16)
+			sent := queue.GetBroadcasts(0, packetSize)
 			slices.SortFunc(sent, bytes.Compare)
 			if got, want := string(bytes.Join(sent, []byte(" "))), "a2 b1 c1"; got != want {
 				t.Errorf("%s queue: sent %q, want %q", name, got, want)
