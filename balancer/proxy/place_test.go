@@ -126,13 +126,25 @@ func TestForwardWithoutARelayIsRefused(t *testing.T) {
 	}
 }
 
-func TestRefusalNamesTheQueueForAPeer(t *testing.T) {
-	var logged strings.Builder
-	s := &Server{log: hclog.New(&hclog.LoggerOptions{Output: &logged})}
-	client := &conn{s: s, app: app, fd: -1}
-	client.wants(forward.ErrCrowd)
-	client.refuse(balancer.ErrNoTarget)
-	if !strings.Contains(logged.String(), forward.ErrCrowd.Error()) {
-		t.Errorf("the log blames something else: %s", &logged)
+func TestRefusalNamesItsCause(t *testing.T) {
+	for _, c := range []struct {
+		attempts  []error
+		why, want error
+	}{
+		{[]error{forward.ErrCrowd}, balancer.ErrNoTarget, forward.ErrCrowd},
+		{[]error{forward.ErrCrowd}, balancer.ErrFull, balancer.ErrFull},
+		{[]error{forward.ErrCrowd, unix.ECONNREFUSED}, balancer.ErrNoTarget, balancer.ErrNoTarget},
+		{[]error{unix.EADDRNOTAVAIL, forward.ErrCrowd}, balancer.ErrNoTarget, errPorts},
+	} {
+		var logged strings.Builder
+		client := &conn{s: &Server{log: hclog.NewNullLogger()}, app: app, fd: -1}
+		for _, err := range c.attempts {
+			client.wants(err)
+		}
+		client.s = &Server{log: hclog.New(&hclog.LoggerOptions{Output: &logged})} // the first may have used its one line a second
+		client.refuse(c.why)
+		if !strings.Contains(logged.String(), c.want.Error()) {
+			t.Errorf("after %v: logged %q, want %q", c.attempts, &logged, c.want)
+		}
 	}
 }

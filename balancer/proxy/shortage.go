@@ -145,6 +145,9 @@ func outOfDescriptors(err error) bool {
 // wants notes an error of this server's own, of which a connection is to tell if nobody takes it.
 func (c *conn) wants(err error) {
 	var of Resource
+	if errors.Is(c.lacks, forward.ErrCrowd) { // it holds only until the next attempt
+		c.lacks = nil
+	}
 	before := c.lacks
 	switch {
 	case outOfDescriptors(err):
@@ -157,7 +160,7 @@ func (c *conn) wants(err error) {
 	default:
 		return
 	}
-	if before == nil || errors.Is(before, forward.ErrCrowd) { // it tries again and again
+	if before == nil { // it tries again and again
 		c.s.shortages.note(of)
 	}
 	c.s.limitedLog.warn(c.s.log, "this server lacks something for a connection", "app", c.app, "reason", c.lacks)
