@@ -61,6 +61,9 @@ func TestStoppedAndKilledServer(t *testing.T) {
 	nodes[0].Voters(30*time.Second, 3, 3)
 	nodes[0].Must("start", "-n", "web", "-i", "2", lab.App(t, "plain.js"))
 	suite.Ready(t, nodes[0], 4, 20*time.Second)
+	if suite.Full() {
+		warmUp(t, l, nodes[0])
+	}
 	for _, c := range []struct {
 		name string
 		sig  syscall.Signal
@@ -89,6 +92,19 @@ func TestStoppedAndKilledServer(t *testing.T) {
 			nodes[2].SignalAll(syscall.SIGCONT)
 			nodes[0].Voters(20*time.Second, map[syscall.Signal]int{syscall.SIGSTOP: 3, syscall.SIGKILL: 2}[c.sig], 3)
 		})
+	}
+}
+
+// warmUp raises the load in steps. New workers compile their code and new streams need handshakes, so that two cores may be overloaded by
+// the full rate at once. Those losses would count as the fault's.
+func warmUp(t *testing.T, l *lab.Lab, door *lab.Node) {
+	t.Helper()
+	for _, rate := range []int{150, 300, 500} {
+		report, err := load.Run(load.Options{Addr: door.IP + ":3000", Dial: l.Dial, Rate: rate, Duration: 5 * time.Second,
+			Work: load.Work{Mean: 100 * time.Millisecond}, Timeout: 2 * time.Second})
+		if err != nil || report.Failed > 0 {
+			t.Fatalf("%d requests failed at %d a second, before any fault: %v", report.Failed, rate, err)
+		}
 	}
 }
 
