@@ -97,6 +97,7 @@ func (c *large) begin() {
 	}
 	if c.size == 50 {
 		suite.CheckTime(c.t, "five voters", voters, 30*time.Second)
+		suite.CheckTime(c.t, "all servers see each other", last.Sub(begun), 30*time.Second)
 		suite.Measured(c.t, 58, "all see all after %.1f s, five voters after %.1f s", last.Sub(begun).Seconds(), voters.Seconds())
 		return
 	}
