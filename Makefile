@@ -47,7 +47,7 @@ test: ## the short tests; needs no root and installs nothing
 # These have no goroutines for the race detector to watch, and their simulations take minutes with it.
 SERIAL := ./balancer/sim ./e2e/arch ./node/cluster/deployment ./node/telemetry/slowness
 
-test-all: format ## all tests of CI; as root, and installs what they need
+test-all: format ## all package tests and the suites of CI; as root, and installs what they need
 	@status=0; left="$$(.ci/setup)" || status=1; \
 	race="-race"; cgo=1; case "$$left" in *"race detector"*) race=""; cgo=0;; esac; \
 	mkdir -p bin; rm -f bin/units.passed bin/suites.passed; set -x; \
