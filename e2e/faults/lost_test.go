@@ -96,13 +96,13 @@ func TestStoppedAndKilledServer(t *testing.T) {
 }
 
 // warmUp raises the load in steps. New workers compile their code and new streams need handshakes, so that two cores may be overloaded by
-// the full rate at once. Those losses would count as the fault's. Requests are as short as the measured ones: longer ones would leave
-// spare streams, and hide slow handshakes after the fault.
+// the full rate at once. Those losses would count as the fault's. Its requests are long on purpose, so that they open the streams that
+// the measured clients will keep. The run at 200 requests/s has no warm-up.
 func warmUp(t *testing.T, l *lab.Lab, door *lab.Node) {
 	t.Helper()
 	for _, rate := range []int{150, 300, 500} {
 		report, err := load.Run(load.Options{Addr: door.IP + ":3000", Dial: l.Dial, Rate: rate, Duration: 5 * time.Second,
-			Work: load.Work{Mean: 5 * time.Millisecond}, Timeout: 2 * time.Second})
+			Work: load.Work{Mean: 100 * time.Millisecond}, Timeout: 2 * time.Second})
 		if err != nil || report.Failed > 0 {
 			t.Fatalf("%d requests failed at %d a second, before any fault: %v", report.Failed, rate, err)
 		}
