@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -64,6 +65,29 @@ func TestGossipQueuesKeepMessagesOfEqualLength(t *testing.T) {
 			if got := queue.NumQueued() - placeholders; got != len(sent) {
 				t.Errorf("%s queue: counts %d messages, and sent %d", name, got, len(sent))
 			}
+		}
+	})
+}
+
+func TestFullGossipQueueDropsItsOldestMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, packetSize := openAlone(t), memberlist.DefaultLANConfig().UDPBufferSize
+		var queued [][]byte
+		for i := range maxQueued + 1 {
+			message := fmt.Appendf(nil, "%04d", i) // of equal length, because memberlist drops shorter ones first
+			m.gossipMessage(string(message), message)
+			queued = append(queued, message)
+		}
+		sent := m.queue.GetBroadcasts(0, packetSize)
+		slices.SortFunc(sent, bytes.Compare)
+		if want := queued[1:]; !slices.EqualFunc(sent, want, bytes.Equal) {
+			t.Errorf("sent %s, want %s", sent, want)
+		}
+		for range retransmitMult {
+			m.queue.GetBroadcasts(0, packetSize)
+		}
+		if got := m.queue.NumQueued(); got != placeholders {
+			t.Errorf("%d entries are left after all messages were sent, want only the placeholder", got)
 		}
 	})
 }
