@@ -294,3 +294,18 @@ func TestOnlyTheEndOfAnIdentityMakesItTemporary(t *testing.T) {
 		}
 	}
 }
+
+// Votes are given, and failed members forgotten, by the age of their status.
+func TestGossipUpdateKeepsTheAgeOfAStatus(t *testing.T) {
+	r := newRoster("me")
+	for second, step := range []struct {
+		alive bool
+		since int
+	}{{true, 0}, {true, 0}, {false, 2}, {false, 2}, {true, 4}} {
+		r.apply(change{member("a", 0), step.alive}, at(second))
+		r.assess(at(second))
+		if got := r.entries["a"].member; !got.Since.Equal(at(step.since)) {
+			t.Errorf("after %d s: %s since %v, want %v", second, got.Status, got.Since, at(step.since))
+		}
+	}
+}
