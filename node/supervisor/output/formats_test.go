@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -71,6 +72,16 @@ func TestLineThatACrashCutOffIsEnded(t *testing.T) {
 		b.Close()
 		if got, err := os.ReadFile(path); err != nil || string(got) != "half\nnext\n" {
 			t.Errorf("after %q: got %q, %v, want two lines", before, got, err)
+		}
+	}
+}
+
+func TestLogDateFormatUsesLocalTime(t *testing.T) {
+	f, at := form{dates: "YYYY-MM-DD HH:mm Z"}, time.Date(2026, 1, 31, 20, 0, 0, 0, time.UTC)
+	const want = "2026-02-01 01:30 +05:30"
+	for _, got := range []string{string(f.date(at)), string(f.object(nil, nil, at))} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
 		}
 	}
 }

@@ -16,7 +16,11 @@ import (
 // limit bounds every wait of these tests.
 const limit = 15 * time.Second
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// TestMain leaves UTC, the zone of most build machines, in which a missing conversion does not show.
+func TestMain(m *testing.M) {
+	time.Local = time.FixedZone("IST", 5*3600+1800)
+	goleak.VerifyTestMain(m)
+}
 
 // openBook returns a book in a folder of its own.
 func openBook(t *testing.T) (*Book, string) {
