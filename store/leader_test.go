@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"meshnode/store/quorum"
 )
@@ -147,4 +149,30 @@ func (c *cluster) votes(id string) bool {
 		}
 	}
 	return false
+}
+
+// ErrNoLeader tells callers that nothing was changed, so that they may try again.
+func TestRequestsDuringAHandoverCanBeRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		leader := c.leader()
+		c.net.isolate(addrOf("s3"))
+		c.put("web") // the handover waits for s3 to receive this
+		handover := leader.raft.LeadershipTransferToServer("s3", raft.ServerAddress(addrOf("s3")))
+		synctest.Wait()
+
+		_, applyErr := leader.Apply(t.Context(), putApp("api"))
+		_, readErr := leader.ReadIndex(t.Context())
+		demoteErr := leader.DemoteVoter(t.Context(), "s3")
+		for name, err := range map[string]error{"Apply": applyErr, "ReadIndex": readErr, "DemoteVoter": demoteErr} {
+			if !errors.Is(err, ErrNoLeader) {
+				t.Errorf("%s: got %v, want %v", name, err, ErrNoLeader)
+			}
+		}
+		if handover.Error() == nil {
+			t.Error("an unreachable server took the leadership")
+		}
+		synctest.Wait()
+		c.put("api")
+	})
 }
