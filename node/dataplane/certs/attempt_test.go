@@ -46,7 +46,7 @@ func (f fakeCA) of(term *Terminator) *ca {
 func TestRenewalTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun, p := time.Now(), newRoot(t).pair("a.test")
-		day := func(n int) time.Time { return begun.AddDate(0, 0, n) }
+		day := func(n int) time.Time { return begun.UTC().AddDate(0, 0, n) } // local days can have 23 or 25 hours
 		p.cert.Leaf.NotBefore, p.cert.Leaf.NotAfter = begun, day(90)
 		for _, tt := range []struct{ from, to, first, last int }{{0, 0, 60, 60}, {10, 20, 10, 20}, {70, 85, 70, 85}, {86, 89, 60, 60}} {
 			asked := 0
