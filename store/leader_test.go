@@ -157,7 +157,8 @@ func TestRequestsDuringAHandoverCanBeRepeated(t *testing.T) {
 		c := grow(t, 3)
 		leader := c.leader()
 		c.net.isolate(addrOf("s3"))
-		c.put("web") // the handover waits for s3 to receive this
+		c.put("web")    // the handover waits for s3 to receive this
+		synctest.Wait() // until the pipeline to s3 has closed, or the handover could fail at once
 		handover := leader.raft.LeadershipTransferToServer("s3", raft.ServerAddress(addrOf("s3")))
 		synctest.Wait()
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 )
 
@@ -23,7 +24,7 @@ func tools(t *testing.T, scripts map[string]string) string {
 				err = os.Symlink(real, path)
 			}
 		} else {
-			err = os.WriteFile(path, []byte("#!/bin/sh\n"+script+"\n"), 0o755)
+			fixture.WriteExecutable(t, path, []byte("#!/bin/sh\n"+script+"\n"), 0o755)
 		}
 		if err != nil {
 			t.Fatal(err)
