@@ -154,7 +154,8 @@ func TestLog(t *testing.T) {
 		case <-time.After(limit):
 			t.Fatal("no line")
 		}
-		if got.ID == "" || time.Since(got.Time) > time.Minute || got.Client != "127.0.0.1" || got.Scheme != "http" || got.Protocol != "HTTP/1.1" {
+		if got.ID == "" || time.Since(got.Time).Abs() > time.Minute ||
+			got.Client != "127.0.0.1" || got.Scheme != "http" || got.Protocol != "HTTP/1.1" {
 			t.Errorf("%+v", got)
 		}
 		got.ID, got.Time, got.Client, got.Scheme, got.Protocol = "", time.Time{}, "", "", ""

@@ -9,7 +9,7 @@ import (
 	"meshnode/node/api"
 )
 
-// TestMain leaves UTC, the zone of most build machines, in which a missing conversion does not show.
+// TestMain sets a time zone, because a missing conversion does not show in UTC.
 func TestMain(m *testing.M) {
 	time.Local = time.FixedZone("IST", 5*3600+1800)
 	m.Run()

@@ -16,7 +16,7 @@ import (
 // limit bounds every wait of these tests.
 const limit = 15 * time.Second
 
-// TestMain leaves UTC, the zone of most build machines, in which a missing conversion does not show.
+// TestMain sets a time zone, because a missing conversion does not show in UTC.
 func TestMain(m *testing.M) {
 	time.Local = time.FixedZone("IST", 5*3600+1800)
 	goleak.VerifyTestMain(m)

@@ -295,7 +295,7 @@ func TestCustomFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	at, err := time.Parse(time.RFC3339, got["timestamp"].(string))
-	if err != nil || time.Since(at) > time.Minute {
+	if err != nil || time.Since(at).Abs() > time.Minute {
 		t.Errorf("%v, %v", got, err)
 	}
 	delete(got, "timestamp")
