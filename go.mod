@@ -26,8 +26,8 @@ require (
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/go-metrics v0.7.0
 	github.com/hashicorp/memberlist v0.7.0
-	github.com/hashicorp/raft v1.8.0
-	github.com/hashicorp/raft-boltdb/v2 v2.4.2
+	github.com/hashicorp/raft v1.7.3
+	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/hashicorp/yamux v0.1.2
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/klauspost/compress v1.20.1
@@ -83,3 +83,7 @@ require (
 	go.uber.org/zap/exp v0.3.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
+
+// raft v1.7.3 and raft-boltdb v2.3.1 import go-metrics/compat, which v0.7.0 removed, and memberlist v0.7.0 asks for v0.7.0.
+// This line can go once an approved raft and its raft-boltdb no longer import that package. Until then "go install" of a version fails.
+replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.6.0

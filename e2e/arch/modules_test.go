@@ -27,7 +27,7 @@ var modules = map[string]string{
 	"github.com/GehirnInc/crypt":            "hashes of passwords in files that htpasswd and openssl have made",
 	"golang.org/x/crypto":                   "bcrypt",
 	"github.com/hashicorp/go-hclog":         "logs, in the form that raft writes",
-	"github.com/hashicorp/go-metrics":       "where raft and memberlist emit; bridged into ours",
+	"github.com/hashicorp/go-metrics":       "where memberlist emits; bridged into ours",
 	"github.com/hashicorp/memberlist":       "gossip",
 	"github.com/hashicorp/raft":             "agreement",
 	"github.com/hashicorp/raft-boltdb/v2":   "raft's log on disk",
@@ -124,8 +124,16 @@ func owner(pkg string, required map[string]requirement) string {
 // oldest are the versions below which a dependency is not taken, and why.
 var oldest = map[string]requirementReason{
 	"github.com/hashicorp/memberlist": {"v0.7.0", "older ones unpack without bound"},
-	"github.com/hashicorp/raft":       {"v1.8.0", "older ones lack security fixes"},
 }
+
+// approved are the only versions that a dependency may have.
+var approved = map[string]string{
+	"github.com/hashicorp/raft":           "v1.7.3",
+	"github.com/hashicorp/raft-boltdb/v2": "v2.3.1",
+}
+
+// allowedReplace is the one replacement; go.mod says why it is needed.
+const allowedReplace = "replace " + successor + " => " + successor + " v0.6.0\n"
 
 type requirementReason struct{ version, why string }
 
@@ -138,7 +146,12 @@ func checkVersions(h *house) []string {
 			out = append(out, fmt.Sprintf("go.mod: %s %s is older than %s: %s", m, have, o.version, o.why))
 		}
 	}
-	if regexp.MustCompile(`(?m)^(exclude|replace)\b`).MatchString(text) {
+	for m, version := range approved {
+		if have := required[m].version; have != version {
+			out = append(out, fmt.Sprintf("go.mod: %s %s is not approved; use %s", m, have, version))
+		}
+	}
+	if regexp.MustCompile(`(?m)^(exclude|replace)\b`).MatchString(strings.Replace(text, allowedReplace, "", 1)) {
 		out = append(out, "go.mod: go install refuses a module with exclude or replace")
 	}
 	slices.Sort(out)

@@ -58,7 +58,9 @@ var faults = []fault{
 	{"long README", "README.md", strings.Repeat("\n", readmeLines+1), checkFirstScreen, "README.md: 120 lines"},
 	{"unusual word", "docs/a.md", "Type a verb.\n", checkManualWords, `"verb" is not`},
 	{"module without a reason", "go.mod", "require example.com/x v1.0.0\n", checkModules, "nothing imports example.com/x"},
-	{"old library", "go.mod", "require github.com/hashicorp/raft v1.7.3\n", checkVersions, "older than v1.8.0"},
+	{"old library", "go.mod", "require github.com/hashicorp/memberlist v0.6.0\n", checkVersions, "older than v0.7.0"},
+	{"version without approval", "go.mod", "require github.com/hashicorp/raft v1.9.0\n", checkVersions, "raft v1.9.0 is not approved"},
+	{"second replacement", "go.mod", allowedReplace + "replace example.com/x => ../x\n", checkVersions, "exclude or replace"},
 }
 
 // TestPlantedFaults proves that each rule finds the fault it is there for, and says where.

@@ -10,8 +10,7 @@ import (
 	successor "github.com/hashicorp/go-metrics"
 )
 
-// bridge is a sink of the successor module that emits to an instance of the module we use. Keys come with their type before them, which tells times from
-// other samples.
+// bridge is the sink of a global instance, and emits to ours. Keys come with their type before them, which tells times from other samples.
 type bridge struct {
 	to         *metrics.Metrics
 	timers     *sync.Map
@@ -20,7 +19,7 @@ type bridge struct {
 }
 
 // isIgnored reports whether Raft's labels name a peer that gets no series.
-func (b bridge) isIgnored(labels []successor.Label) bool {
+func (b bridge) isIgnored(labels []metrics.Label) bool {
 	return len(labels) > 0 && labels[0].Name == "peer_id" && b.ignorePeer(labels[0].Value)
 }
 
@@ -32,40 +31,32 @@ func (b bridge) sample(key []string) []string {
 	return key[1:]
 }
 
-// SetGauge implements the successor's MetricSink.
+// SetGauge implements metrics.MetricSink.
 func (b bridge) SetGauge(key []string, val float32) { b.to.SetGauge(key[1:], val) }
 
-// SetGaugeWithLabels implements the successor's MetricSink.
-func (b bridge) SetGaugeWithLabels(key []string, val float32, labels []successor.Label) {
-	b.to.SetGaugeWithLabels(key[1:], val, convert(labels))
+// SetGaugeWithLabels implements metrics.MetricSink.
+func (b bridge) SetGaugeWithLabels(key []string, val float32, labels []metrics.Label) {
+	b.to.SetGaugeWithLabels(key[1:], val, labels)
 }
 
-// SetPrecisionGauge implements the successor's PrecisionGaugeMetricSink; without it such gauges would be dropped.
-func (b bridge) SetPrecisionGauge(key []string, val float64) { b.to.SetGauge(key[1:], float32(val)) }
-
-// SetPrecisionGaugeWithLabels implements the successor's PrecisionGaugeMetricSink.
-func (b bridge) SetPrecisionGaugeWithLabels(key []string, val float64, labels []successor.Label) {
-	b.to.SetGaugeWithLabels(key[1:], float32(val), convert(labels))
-}
-
-// EmitKey implements the successor's MetricSink.
+// EmitKey implements metrics.MetricSink.
 func (b bridge) EmitKey(key []string, val float32) { b.to.EmitKey(key[1:], val) }
 
-// IncrCounter implements the successor's MetricSink.
+// IncrCounter implements metrics.MetricSink.
 func (b bridge) IncrCounter(key []string, val float32) { b.to.IncrCounter(key[1:], val) }
 
-// IncrCounterWithLabels implements the successor's MetricSink.
-func (b bridge) IncrCounterWithLabels(key []string, val float32, labels []successor.Label) {
+// IncrCounterWithLabels implements metrics.MetricSink.
+func (b bridge) IncrCounterWithLabels(key []string, val float32, labels []metrics.Label) {
 	if !b.isIgnored(labels) {
-		b.to.IncrCounterWithLabels(key[1:], val, convert(labels))
+		b.to.IncrCounterWithLabels(key[1:], val, labels)
 	}
 }
 
-// AddSample implements the successor's MetricSink.
+// AddSample implements metrics.MetricSink.
 func (b bridge) AddSample(key []string, val float32) { b.to.AddSample(b.sample(key), val) }
 
-// AddSampleWithLabels implements the successor's MetricSink.
-func (b bridge) AddSampleWithLabels(key []string, val float32, labels []successor.Label) {
+// AddSampleWithLabels implements metrics.MetricSink.
+func (b bridge) AddSampleWithLabels(key []string, val float32, labels []metrics.Label) {
 	if b.isIgnored(labels) {
 		return
 	}
@@ -79,7 +70,33 @@ func (b bridge) AddSampleWithLabels(key []string, val float32, labels []successo
 	if pause, ok := b.pauses.LoadAndDelete(task); ok {
 		val = max(0, val-float32(pause.(time.Duration))/float32(time.Millisecond))
 	}
-	b.to.AddSampleWithLabels(b.sample(key), val, convert(labels))
+	b.to.AddSampleWithLabels(b.sample(key), val, labels)
+}
+
+// successorBridge is the bridge as a sink of the successor module, whose labels are a type of their own.
+type successorBridge struct{ bridge }
+
+// SetGaugeWithLabels implements the successor's MetricSink.
+func (b successorBridge) SetGaugeWithLabels(key []string, val float32, labels []successor.Label) {
+	b.bridge.SetGaugeWithLabels(key, val, convert(labels))
+}
+
+// SetPrecisionGauge implements the successor's PrecisionGaugeMetricSink; without it such gauges would be dropped.
+func (b successorBridge) SetPrecisionGauge(key []string, val float64) { b.SetGauge(key, float32(val)) }
+
+// SetPrecisionGaugeWithLabels implements the successor's PrecisionGaugeMetricSink.
+func (b successorBridge) SetPrecisionGaugeWithLabels(key []string, val float64, labels []successor.Label) {
+	b.SetGaugeWithLabels(key, float32(val), labels)
+}
+
+// IncrCounterWithLabels implements the successor's MetricSink.
+func (b successorBridge) IncrCounterWithLabels(key []string, val float32, labels []successor.Label) {
+	b.bridge.IncrCounterWithLabels(key, val, convert(labels))
+}
+
+// AddSampleWithLabels implements the successor's MetricSink.
+func (b successorBridge) AddSampleWithLabels(key []string, val float32, labels []successor.Label) {
+	b.bridge.AddSampleWithLabels(key, val, convert(labels))
 }
 
 func convert(labels []successor.Label) []metrics.Label {
@@ -90,4 +107,4 @@ func convert(labels []successor.Label) []metrics.Label {
 	return out
 }
 
-var _ successor.PrecisionGaugeMetricSink = bridge{}
+var _ successor.PrecisionGaugeMetricSink = successorBridge{}

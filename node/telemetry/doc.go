@@ -1,7 +1,7 @@
 // Package telemetry is the one room that configures logs and metrics; all others are handed a logger and a metrics instance.
 //
-// It measures nothing itself. hashicorp/raft and memberlist emit to the global instance of hashicorp/go-metrics, the renamed successor of
-// the module that we use; a bridge takes theirs into ours, or they would be lost without a word.
+// It measures nothing itself. Raft emits to the global instance of armon/go-metrics, and memberlist to that of hashicorp/go-metrics, its
+// renamed successor. A bridge takes both into our instance, or they would be lost without a word.
 //
 // Concurrency: everything is set up once, before raft and memberlist start.
 //

@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -91,15 +92,16 @@ func (m *Metrics) Collect(n Count) error {
 var bridgeOnce sync.Once
 
 // BridgeLibraries takes the metrics of raft and memberlist into m. It must run before either starts; the first call in a process wins,
-// because the libraries have one global instance.
+// because the libraries emit to global instances.
 func BridgeLibraries(m *Metrics) error {
 	var err error
 	bridgeOnce.Do(func() {
-		c := successor.DefaultConfig("")
-		c.EnableHostname = false
-		c.EnableRuntimeMetrics = false // else they come twice
-		c.EnableTypePrefix = true      // the bridge takes it off
-		_, err = successor.NewGlobal(c, bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer})
+		sink := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
+		// No host name and no runtime metrics, or they would come twice. The bridge takes the type prefix off.
+		_, forRaft := metrics.NewGlobal(&metrics.Config{EnableTypePrefix: true, FilterDefault: true, TimerGranularity: time.Millisecond}, sink)
+		_, forMemberlist := successor.NewGlobal(
+			&successor.Config{EnableTypePrefix: true, FilterDefault: true, TimerGranularity: time.Millisecond}, successorBridge{sink})
+		err = errors.Join(forRaft, forMemberlist)
 	})
 	if err != nil {
 		return fmt.Errorf("bridge the libraries' metrics: %w", err)

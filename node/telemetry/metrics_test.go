@@ -17,6 +17,7 @@ import (
 
 	"github.com/armon/go-metrics"
 	successor "github.com/hashicorp/go-metrics"
+	compat "github.com/hashicorp/go-metrics/compat"
 )
 
 func newMetrics(t *testing.T) *Metrics {
@@ -81,11 +82,10 @@ func bridged(t *testing.T) *Metrics {
 	return m
 }
 
-// The two libraries emit to the global instance of the successor module. Without the bridge all of it is lost and nobody notices.
+// Memberlist emits to the global instance of the successor module. Without the bridge all of it is lost and nobody notices.
 func TestLibrariesArrive(t *testing.T) {
 	m := bridged(t)
 	run := strconv.Itoa(int(runs.Add(1))) // all runs of this test share one instance
-	// as raft and memberlist call it
 	successor.IncrCounter([]string{"raft", "apply", run}, 2)
 	successor.SetGaugeWithLabels([]string{"raft", "peers", run}, 3, []successor.Label{{Name: "peer_id", Value: "s2"}})
 	successor.SetGauge([]string{"raft", "fsm", "pending", run}, 4)
@@ -123,6 +123,20 @@ func TestLibrariesArrive(t *testing.T) {
 	successor.IncrCounter([]string{"raft", "apply", run}, 1)
 	if s := find(t, m, "meshnode_raft_apply_"+run); s.counter != 3 {
 		t.Errorf("after a second call: %+v", s)
+	}
+}
+
+// Raft emits through the package compat, which a build tag points at one module or the other.
+func TestRaftMetricsArriveWithoutABuildTag(t *testing.T) {
+	m := bridged(t)
+	run := strconv.Itoa(int(runs.Add(1)))
+	compat.IncrCounter([]string{"raft", "apply", run}, 2)
+	compat.MeasureSinceWithLabels([]string{"raft", "heartbeat", run}, time.Now().Add(-time.Second), []compat.Label{{Name: "peer_id", Value: "s2"}})
+	if s := find(t, m, "meshnode_raft_apply_"+run); s.counter != 2 {
+		t.Errorf("a counter: %+v", s)
+	}
+	if s := find(t, m, "meshnode_raft_heartbeat_"+run+"_seconds"); s.sum < 1 || s.sum > 60 || !slices.Equal(s.labels, []string{"peer_id=s2"}) {
+		t.Errorf("a timing: %+v", s)
 	}
 }
 
@@ -194,7 +208,7 @@ func TestHeartbeatPauseIsNoPartOfTheHeartbeat(t *testing.T) {
 	b := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
 	m.DiscountHeartbeatPause("s3", time.Second)
 	m.DiscountHeartbeatPause("s2", 400*time.Millisecond)
-	b.AddSampleWithLabels([]string{"timer", "raft", "replication", "heartbeat"}, 402, []successor.Label{{Name: "peer_id", Value: "s2"}})
+	b.AddSampleWithLabels([]string{"timer", "raft", "replication", "heartbeat"}, 402, []metrics.Label{{Name: "peer_id", Value: "s2"}})
 	if got := find(t, m, "meshnode_raft_replication_heartbeat"); got.sum != 2 {
 		t.Errorf("%+v", got)
 	}
