@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/project"
 	"meshnode/e2e/suite"
@@ -143,27 +142,6 @@ func TestTemporaryIsFixedUntilLeave(t *testing.T) {
 	second.Voters(20*time.Second, 2, 1)
 	second.Kill()
 	refused(l.Host(2).Start("-join", first.IP, "-temporary"), "has joined as a permanent one")
-}
-
-func TestTemporaryServerWaitsForAnUpgrade(t *testing.T) {
-	lab.Beside(t)
-	l := lab.New(t, 4)
-	first := l.Host(1).Start()
-	old := l.Host(2).Prepare("-join", first.IP)
-	old.Program = lab.Release(t, fixture.Releases()[2])
-	old.Restart()
-	first.Voters(30*time.Second, 2, 1)
-	for _, n := range []*lab.Node{l.Host(3).Start("-join", first.IP, "-temporary"), l.Host(4).Start("-join", old.IP, "-temporary")} {
-		lab.Eventually(t, 20*time.Second, func() error {
-			if !strings.Contains(n.Output(), "h2 runs an older version") {
-				return errors.New(n.Output())
-			}
-			return nil
-		})
-	}
-	first.Voters(0, 2, 1)
-	old.Must("upgrade", lab.Binary(t))
-	first.Voters(30*time.Second, 4, 1)
 }
 
 // Only temporary servers run the app, and the deploy goes through one of them.

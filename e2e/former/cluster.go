@@ -1,4 +1,4 @@
-package compat
+package former
 
 import (
 	"encoding/json"
@@ -20,13 +20,14 @@ import (
 
 // past is a cluster of three servers of a former release, with what its users have put into it.
 type past struct {
-	t     *testing.T
-	l     *lab.Lab
-	nodes []*lab.Node
-	old   string            // the former release's binary
-	dir   string            // of the app files
-	token string            // lets servers in
-	known map[string]string // the settings that the former release has
+	t      *testing.T
+	l      *lab.Lab
+	nodes  []*lab.Node
+	commit string            // of the former release
+	old    string            // the former release's binary
+	dir    string            // of the app files
+	token  string            // lets servers in
+	known  map[string]string // the settings that the former release has
 }
 
 // The apps of a former cluster: the port of each, and how many workers it has on a server.
@@ -131,37 +132,32 @@ func (p *past) load(rate int) *lab.Load {
 	return load
 }
 
-// A cluster of every release that people run is upgraded server by server under load, while old and new servers work together, and is then
-// opened from cold by the newest release: no request is lost, the workers stay, and the configuration is the same.
-func TestUpgradeOfReleases(t *testing.T) {
-	lab.Beside(t)
+// UpgradeCluster upgrades a cluster of a release server by server under load, while old and new servers work together, and then
+// opens it from cold with the newest release: no request is lost, the workers stay, and the configuration is the same.
+func UpgradeCluster(t *testing.T, commit string) {
 	lab.NeedNode(t)
-	for _, commit := range fixture.Releases() {
-		t.Run(commit[:7], func(t *testing.T) {
-			p := &past{t: t, old: lab.Release(t, commit), dir: t.TempDir()}
-			p.l = lab.New(t, 3)
-			p.begin()
-			before, configuration := suite.Pids(t, p.nodes[0]), p.configuration(0)
-			load := p.load(100)
-			for i, n := range p.nodes {
-				// With the command line that is installed there until then.
-				if r := n.RunBy(p.old, "upgrade", fixture.Another(t, "meshnode-next")); r.Code != 0 {
-					t.Fatalf("upgrade of h%d: exit %d\n%s%s", i+1, r.Code, r.Out, r.Err)
-				}
-				suite.AwaitSameWorkers(t, n, before)
-				if now := p.configuration(i); now != configuration {
-					t.Errorf("after the upgrade of h%d: the configuration was\n%s\nand is\n%s", i+1, configuration, now)
-				}
-				if i+1 < len(p.nodes) { // the last one is old
-					p.together(i)
-				}
-			}
-			sent := load.Sent()
-			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+100) })
-			suite.Lost(t, "upgrade of three servers of "+commit[:7], load)
-			p.cold(configuration)
-		})
+	p := &past{t: t, commit: commit, old: lab.Release(t, commit), dir: t.TempDir()}
+	p.l = lab.New(t, 3)
+	p.begin()
+	before, configuration := suite.Pids(t, p.nodes[0]), p.configuration(0)
+	load := p.load(100)
+	for i, n := range p.nodes {
+		// With the command line that is installed there until then.
+		if r := n.RunBy(p.old, "upgrade", fixture.Another(t, "meshnode-next")); r.Code != 0 {
+			t.Fatalf("upgrade of h%d: exit %d\n%s%s", i+1, r.Code, r.Out, r.Err)
+		}
+		suite.AwaitSameWorkers(t, n, before)
+		if now := p.configuration(i); now != configuration {
+			t.Errorf("after the upgrade of h%d: the configuration was\n%s\nand is\n%s", i+1, configuration, now)
+		}
+		if i+1 < len(p.nodes) { // the last one is old
+			p.together(i)
+		}
 	}
+	sent := load.Sent()
+	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+100) })
+	suite.Lost(t, "upgrade of three servers of "+commit[:7], load)
+	p.cold(configuration)
 }
 
 // together has servers of both releases do what users ask for, from a new server and from the last one, which is an old one. What it makes it deletes again.
@@ -189,9 +185,11 @@ func (p *past) together(upgraded int) {
 	site := func(flags ...string) []string {
 		return slices.Concat([]string{"-n", "guarded", "-host", "site.test", "-tls", "off"}, flags, []string{lab.App(p.t, "release.js"), "--", "3600"})
 	}
-	p.refuses(upgraded, "own_port", site("-no-own-port"))
-	p.refuses(upgraded, "built-in checks", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432", "-serves", "redis-primary"})
-	if p.old == lab.Release(p.t, fixture.Releases()[0]) || p.old == lab.Release(p.t, fixture.Releases()[1]) {
+	if fixture.IsBefore(p.commit, fixture.ProjectsRelease) {
+		p.refuses(upgraded, "own_port", site("-no-own-port"))
+		p.refuses(upgraded, "built-in checks", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432", "-serves", "redis-primary"})
+	}
+	if fixture.IsBefore(p.commit, fixture.ServicesRelease) {
 		p.refuses(upgraded, "serves", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432"})
 		p.refuses(upgraded, "deny", site("-deny", "all")) // that server would let everybody in
 	}
@@ -210,7 +208,7 @@ func (p *past) refuses(upgraded int, key string, args []string) {
 // sites asks for a site while an old server is there. The first release knows none.
 func (p *past) sites(upgraded int) {
 	p.t.Helper()
-	first := p.old == lab.Release(p.t, fixture.Releases()[0])
+	first := p.commit == fixture.FirstRelease
 	args := []string{"-n", "site", "-host", "site.test", "-tls", "off"}
 	if !first { // it would refuse these flags before it came to the site
 		args = append(args, "-sticky", "cookie", "-total", "1")
@@ -248,17 +246,25 @@ func (p *past) deploys(upgraded int) {
 	project.Write("server.js", "require('http').createServer((req, res) => res.end('deployed')).listen(3700);")
 	r := p.nodes[upgraded].Run("deploy", project.Dir)
 	switch {
-	case p.old == lab.Release(p.t, fixture.Releases()[0]):
+	case p.commit == fixture.FirstRelease:
 		if r.Code == 0 || !strings.Contains(r.Err, "older version of meshnode, to which nothing can be deployed") {
 			p.t.Errorf("a deploy, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
 		}
 	case r.Code != 0:
 		p.t.Errorf("a deploy, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
 	default:
-		project.Write("meshnode.yaml", "apps: [{ name: shop, script: server.js }, { name: mailer, script: version.js }]")
+		project.Write("mailer.js", "setInterval(() => {}, 1000);")
+		project.Write("meshnode.yaml", "apps: [{ name: shop, script: server.js }, { name: mailer, script: mailer.js }]")
 		r := p.nodes[upgraded].Run("deploy", project.Dir)
-		if r.Code == 0 || !strings.Contains(r.Err, p.nodes[upgraded+1].Name) || !strings.Contains(r.Err, "upgrade") {
+		asExpected := r.Code == 0
+		if fixture.IsBefore(p.commit, fixture.ProjectsRelease) {
+			asExpected = r.Code != 0 && strings.Contains(r.Err, p.nodes[upgraded+1].Name) && strings.Contains(r.Err, "upgrade")
+		}
+		if !asExpected {
 			p.t.Errorf("a deploy of two apps, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
+		}
+		if r.Code == 0 {
+			p.must(2, "delete", "mailer")
 		}
 		p.must(2, "delete", "shop")
 		for _, n := range p.nodes {

@@ -141,45 +141,6 @@ func (l *Lab) close() {
 	}
 }
 
-var built struct {
-	once sync.Once
-	path string
-	err  error
-}
-
-// Binary builds the product once for the test process and returns its path.
-func Binary(t testing.TB) string {
-	t.Helper()
-	built.once.Do(func() {
-		dir, err := os.MkdirTemp("", "meshnode-e2e-")
-		if err == nil {
-			err = dependOnSources(root(t))
-		}
-		if err != nil {
-			built.err = err
-			return
-		}
-		built.path = filepath.Join(dir, "meshnode")
-		if out, err := buildCommand(root(t), built.path).CombinedOutput(); err != nil {
-			built.err = fmt.Errorf("build: %w\n%s", err, out)
-		}
-	})
-	if built.err != nil {
-		t.Fatal(built.err)
-	}
-	return built.path
-}
-
-// Cleanup removes the binaries; call it at the end of TestMain.
-func Cleanup() {
-	if built.path != "" {
-		os.RemoveAll(filepath.Dir(built.path))
-	}
-	for _, path := range releases.path {
-		os.RemoveAll(filepath.Dir(path))
-	}
-}
-
 // root is the folder of the module.
 func root(t testing.TB) string {
 	t.Helper()

@@ -241,13 +241,16 @@ func TestSPARefusesAMissingScript(t *testing.T) {
 }
 
 func TestClusterWithAnOlderServer(t *testing.T) {
+	if !suite.Full() {
+		t.Skip("builds a release before the last one: make test-pages")
+	}
 	lab.Beside(t)
 	lab.NeedNode(t)
-	releases, l := fixture.Releases(), lab.New(t, 2)
+	l := lab.New(t, 2)
 	first := l.Host(1).Start()
 	first.Voters(30*time.Second, 1, 1)
 	older := l.Host(2).Prepare("-join", first.IP)
-	older.Program = lab.Release(t, releases[len(releases)-1])
+	older.Program = lab.Release(t, fixture.ServicesRelease)
 	older.Restart()
 	first.Voters(30*time.Second, 2, 1)
 	s := newShopOn(t, l, []*lab.Node{first, older}, rootKeys)

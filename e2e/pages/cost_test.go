@@ -114,7 +114,7 @@ func describeMean(values []float64) string {
 	return fmt.Sprintf("%.3f +- %.3f", sum/n, 2*math.Sqrt((squares-sum*sum/n)/(n-1)/n))
 }
 
-var commitBefore = flag.String("before", fixture.Releases()[len(fixture.Releases())-1],
+var commitBefore = flag.String("before", fixture.LastRelease(),
 	"the commit with which BenchmarkUnchangedAssets compares")
 
 // writeCostProject writes a build of React Router, as far as meshnode looks at it.

@@ -312,7 +312,7 @@ func TestAddressBesideAnOlderRelease(t *testing.T) {
 	s := suite.NewEmptySegment(t, 2)
 	ip, first := s.SpareIP(0), s.Host(1).Start("-join", s.Host(1).IP)
 	old := s.Host(2).Prepare("-join", first.IP)
-	old.Program = lab.Release(t, fixture.Releases()[1])
+	old.Program = lab.Release(t, fixture.DeployRelease)
 	old.Restart()
 	first.Voters(time.Minute, 2, 1)
 	first.Must("set", "address="+ip, "acme_dns=/bin/true")
@@ -334,7 +334,7 @@ func TestAddressHandOverBesideAnOlderRelease(t *testing.T) {
 	if err := old.Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	old.Program = lab.Release(t, fixture.Releases()[2])
+	old.Program = lab.Release(t, fixture.ServicesRelease)
 	old.Restart()
 	s.PlacePublic(ip, owner)
 	owner.Cut()

@@ -16,7 +16,7 @@ import (
 func TestFormerDeploysBecomeAProject(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	for _, commit := range fixture.Releases()[1:] {
+	for _, commit := range []string{fixture.DeployRelease, fixture.ServicesRelease} {
 		t.Run(commit[:7], func(t *testing.T) {
 			old, l := lab.Release(t, commit), lab.New(t, 1)
 			n := l.Host(1).Prepare()
@@ -49,7 +49,7 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 
 			p.Write("VERSION", "3")
 			byOld("deploy", "-shared", "uploads", p.Dir)
-			if commit != fixture.Releases()[1] { // that one cannot read the numbers of releases in a snapshot
+			if commit != fixture.DeployRelease { // that one cannot read the numbers of releases in a snapshot
 				byOld("snapshot", "save", filepath.Join(t.TempDir(), "backup"))
 			}
 			p.ExpectAnswer(3001, "/", "3")
@@ -58,11 +58,11 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 	}
 }
 
-// A snapshot of each former release has no files. Its deployed app comes back with its secret, and waits for a deploy.
+// A snapshot of these releases has no files. Its deployed app comes back with its secret, and waits for a deploy.
 func TestFormerSnapshots(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	for i, commit := range fixture.Releases() {
+	for i, commit := range []string{fixture.FirstRelease, fixture.DeployRelease, fixture.ServicesRelease} {
 		t.Run(commit[:7], func(t *testing.T) {
 			old, l, file := lab.Release(t, commit), lab.New(t, 2), filepath.Join(t.TempDir(), "backup")
 			n := l.Host(1).Prepare()
@@ -96,7 +96,7 @@ func TestFormerSnapshots(t *testing.T) {
 func TestSharedFileOfAFormerRelease(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	old, l := lab.Release(t, fixture.Releases()[2]), lab.New(t, 1)
+	old, l := lab.Release(t, fixture.ServicesRelease), lab.New(t, 1)
 	n := l.Host(1).Prepare()
 	n.Program = old
 	n.Restart()
@@ -124,7 +124,7 @@ require('http').createServer((q, s) => s.end('saved ' + seen)).listen(3000)`)
 func TestUserFlagOfTheFirstDeployingReleaseStays(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	old, l := lab.Release(t, fixture.Releases()[1]), lab.New(t, 1)
+	old, l := lab.Release(t, fixture.DeployRelease), lab.New(t, 1)
 	if !l.Spaces() {
 		t.Skip("needs root")
 	}

@@ -317,7 +317,7 @@ func TestAtScaleSmallDisk(t *testing.T) {
 func TestAtScaleBesideFormerRelease(t *testing.T) {
 	l, nodes := scaleCluster(t, 1)
 	old := l.AddHost().Prepare("-join", nodes[0].IP+":7946")
-	old.Program = lab.Release(t, fixture.Releases()[1])
+	old.Program = lab.Release(t, fixture.DeployRelease)
 	old.Restart()
 	nodes[0].Voters(30*time.Second, 2, 1)
 	nodes = append(nodes, old)
