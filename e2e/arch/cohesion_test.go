@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+var cohesionRules = []rule{{"responsibilities", checkResponsibilities}}
+
 // A package has two responsibilities when its files fall into two large parts that share few names. Moving a file to a
 // package where it does not belong cannot satisfy this rule: the file shares no names there.
 const (

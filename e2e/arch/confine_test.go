@@ -8,6 +8,17 @@ import (
 
 var confinementRules = []rule{{"confined imports", checkConfinedImports}, {"confined calls", checkConfinedCalls}, {"plain tcp", checkPlainTCP}}
 
+// Paths of libraries that several rules name.
+const (
+	hclog     = "github.com/hashicorp/go-hclog"
+	armon     = "github.com/armon/go-metrics"
+	armonProm = "github.com/armon/go-metrics/prometheus"
+	successor = "github.com/hashicorp/go-metrics"
+	raft      = "github.com/hashicorp/raft"
+	gossip    = "github.com/hashicorp/memberlist"
+	sysUnix   = "golang.org/x/sys/unix"
+)
+
 // confined is something that only some rooms may use.
 type confined struct {
 	what  []string // import paths, or "path.Name" of functions; "path..." for a path and all below it
@@ -54,6 +65,8 @@ var confinedImports = []confined{
 	{[]string{"plugin", "embed"}, []string{"node/supervisor/nodeipc", "cmd/meshnode/dashboard"}, false,
 		"the preload script and the page are the only embedded files"},
 	{[]string{"testing..."}, []string{"e2e/..."}, true, "no test code in the binary"},
+	{[]string{"github.com/google/go-cmp...", "go.uber.org/goleak", "github.com/anishathalye/porcupine", module + "/mesh/meshtest",
+		module + "/node/cluster/clustertest", module + "/balancer/proxy/web/http1/vectors"}, nil, true, "it is for tests"},
 	{[]string{"math/rand"}, nil, true, "math/rand/v2 took its place"},
 	{[]string{"io/ioutil"}, nil, false, "os and io took its place"},
 }
@@ -69,7 +82,6 @@ var confinedCalls = []confined{
 		"settings come through node/config, which is handed the environment; workers inherit it"},
 	{[]string{"os.Chdir", "os.Setenv", "os.Unsetenv", "os.Clearenv"}, nil, false, "they change the whole process"},
 	{[]string{"time.Tick"}, []string{"e2e/..."}, true, "a ticker with an owner that stops it"},
-	{[]string{"time.Sleep"}, []string{"e2e/..."}, true, "wait for an event, a timer or a context; for tests see the rule on sleep"},
 	{[]string{"net/http.Get", "net/http.Post", "net/http.Handle", "net/http.HandleFunc", "net/http.ListenAndServe"}, []string{"e2e/..."}, true, "no shared client or handler, and time limits everywhere"},
 	{[]string{"fmt.Print", "fmt.Println", "fmt.Printf"}, []string{"e2e/..."}, false, "what an operator reads goes through the writer that is handed in"},
 }

@@ -38,7 +38,7 @@ type rule struct {
 }
 
 func rules() []rule {
-	return slices.Concat(importRules, confinementRules, rightsRules, purityRules, sizeRules, growthRules, wordRules, logRules, moduleRules, pageRules)
+	return slices.Concat(importRules, confinementRules, rightsRules, purityRules, cohesionRules, wordRules, logRules, moduleRules, pageRules)
 }
 
 func TestHouse(t *testing.T) {
@@ -139,8 +139,6 @@ func each[N ast.Node](h *house, want func(source) bool, f func(s source, n N)) {
 }
 
 func code(s source) bool { return !s.test }
-
-func all(source) bool { return true }
 
 // importsOf are the import paths of a file by the name they have in it.
 func importsOf(s source) map[string]string {

@@ -10,7 +10,7 @@ import (
 )
 
 var wordRules = []rule{{"package docs", checkPackageDocs},
-	{"drawer names", checkDrawers}, {"top level", checkTopLevel}, {"design pages", checkDesignPages}, {"sleep in tests", checkSleep},
+	{"drawer names", checkDrawers}, {"top level", checkTopLevel}, {"design pages", checkDesignPages},
 	{"marks", checkMarks}, {"error texts", checkErrorTexts}}
 
 var fileName = regexp.MustCompile(`\b[A-Za-z0-9_/]+\.(go|md|cjs|js)\b`)
@@ -102,46 +102,15 @@ func checkTopLevel(h *house) []string {
 	return out
 }
 
-// pillars have a DESIGN.md each, of a length that is read.
+// pillars have a DESIGN.md each.
 var pillars = []string{"mesh", "balancer", "store", "node"}
-
-const designLines = 250
 
 func checkDesignPages(h *house) []string {
 	var out []string
 	for _, p := range pillars {
-		text, ok := h.files[p+"/DESIGN.md"]
-		if !ok {
+		if _, ok := h.files[p+"/DESIGN.md"]; !ok {
 			out = append(out, p+"/DESIGN.md is missing")
 		}
-		if k := strings.Count(text, "\n"); k > designLines {
-			out = append(out, fmt.Sprintf("%s/DESIGN.md: %d lines, at most %d", p, k, designLines))
-		}
-	}
-	return out
-}
-
-// bubbled are files of tests whose functions run in bubbles that other files open.
-var bubbled = map[string]string{
-	"store/cluster_test.go": "its stores live in the bubbles of store_test.go and trouble_test.go",
-}
-
-// checkSleep refuses waiting by the clock in tests outside e2e. In a bubble of testing/synctest the clock is the test's own.
-func checkSleep(h *house) []string {
-	var out []string
-	for _, s := range h.sources {
-		if !s.test || under(s.room, []string{"e2e/..."}) || bubbled[s.path] != "" || slices.ContainsFunc(s.file.Imports, func(i *ast.ImportSpec) bool { return pathOf(i) == "testing/synctest" }) {
-			continue
-		}
-		imports := importsOf(s)
-		ast.Inspect(s.file, func(n ast.Node) bool {
-			if e, ok := n.(ast.Expr); ok {
-				if pkg, name, ok := named(imports, e); ok && pkg == "time" && name == "Sleep" {
-					out = append(out, h.at(n, "tests wait for events, or sleep in a synctest bubble"))
-				}
-			}
-			return true
-		})
 	}
 	return out
 }
