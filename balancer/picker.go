@@ -306,10 +306,10 @@ func (p *Picker) clusterMean() float64 {
 func (p *Picker) Local(now time.Time) Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return localReport(p, now)
+	return p.localReport(now)
 }
 
-func localReport(p *Picker, now time.Time) Report {
+func (p *Picker) localReport(now time.Time) Report {
 	p.ledger.age(now)
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(), Service: p.ledger.service.measured(now)}
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
@@ -327,10 +327,10 @@ func localReport(p *Picker, now time.Time) Report {
 func (p *Picker) Accepted() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return acceptedWork(p)
+	return p.acceptedWork()
 }
 
-func acceptedWork(p *Picker) float64 {
+func (p *Picker) acceptedWork() float64 {
 	work := p.ledger.allShort()
 	if p.ledger.young.n+p.ledger.held.n > 0 { // else no claim is short, and an idle app is spared the walk
 		for _, r := range p.peers.byName {
@@ -370,7 +370,7 @@ func (p *Picker) Changed() <-chan struct{} {
 }
 
 // OnChange is Picker.Changed for one caller without a goroutine: the next change calls f, once. f must not block, nor call the picker.
-func OnChange(p *Picker, f func()) {
+func (p *Picker) OnChange(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.onChange = f

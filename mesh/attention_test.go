@@ -42,17 +42,17 @@ func TestRestingNodeHearsOfChanges(t *testing.T) {
 		}
 		for i, l := range []mesh.Load{{AppliedIndex: 2}, {AppliedIndex: 2, Draining: true}, {AppliedIndex: 2, Apps: []mesh.AppLoad{{App: "shop", Ready: 1}}},
 			{AppliedIndex: 2, Apps: []mesh.AppLoad{{App: "shop", Ready: 2}}}, {AppliedIndex: 2, Apps: []mesh.AppLoad{{App: "shop", Ready: 2, Hung: true}}}} {
-			<-time.After(70 * time.Millisecond)
+			time.Sleep(70 * time.Millisecond)
 			before := len(reader.heard("n1"))
 			reports.Report(l)
-			<-time.After(2 * time.Millisecond)
+			time.Sleep(2 * time.Millisecond)
 			if n := len(reader.heard("n1")) - before; n != 1 {
 				t.Errorf("change %d: %d records after 2 ms", i, n)
 			}
 		}
 		was := asked.Load()
 		reader.Rest(false)
-		<-time.After(3 * time.Millisecond)
+		time.Sleep(3 * time.Millisecond)
 		if asked.Load() != was+1 || !reports.Followed() {
 			t.Errorf("when the rest ended, the peer was asked %d times; followed: %v", asked.Load()-was, reports.Followed())
 		}
@@ -72,9 +72,9 @@ func TestRestEndsFarAway(t *testing.T) {
 		reader, _, _ := w.pair()
 		for range 20 {
 			reader.Rest(true)
-			<-time.After(1700 * time.Millisecond)
+			time.Sleep(1700 * time.Millisecond)
 			reader.Rest(false)
-			<-time.After(1300 * time.Millisecond)
+			time.Sleep(1300 * time.Millisecond)
 		}
 		if up, _ := reader.linked("n1"); len(up) != 1 {
 			t.Errorf("OnLink: %v", up)
@@ -89,7 +89,7 @@ func TestSilenceDuringARest(t *testing.T) {
 		reader, reports, _ := w.pair()
 		down := func() bool { return !reader.linkUp("n1") }
 		reader.Rest(true)
-		<-time.After(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		reports.host.Stop()
 		if took := w.eventually(1300*time.Millisecond, "link down", down); took < 700*time.Millisecond {
 			t.Errorf("down after %v: too nervous", took)
@@ -101,7 +101,7 @@ func TestSilenceDuringARest(t *testing.T) {
 		w.eventually(510*time.Millisecond, "link down", down)
 		reports.host.Resume()
 		w.eventually(600*time.Millisecond, "link up", func() bool { return !down() })
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		reports.host.Stop()
 		w.eventually(210*time.Millisecond, "link down", down)
 	})

@@ -33,7 +33,7 @@ func TestCutIsToldOf(t *testing.T) {
 				if took < 400*time.Millisecond {
 					t.Errorf("told after %v: too nervous", took)
 				}
-				<-time.After(10 * time.Second)
+				time.Sleep(10 * time.Second)
 				if got := slices.Concat(a.unreachable(), b.unreachable()); len(got) > 2 {
 					t.Errorf("told %d times: %v", len(got), got)
 				}
@@ -83,7 +83,7 @@ func TestSilentProcessIsNotCutOff(t *testing.T) {
 		w.eventually(3*time.Second, "link", func() bool { return a.linkUp("n1") })
 		silent.Store(true)
 		w.eventually(210*time.Millisecond, "link down", func() bool { return !a.linkUp("n1") })
-		<-time.After(4 * time.Second)
+		time.Sleep(4 * time.Second)
 		silent.Store(false)
 		w.eventually(100*time.Millisecond, "link up", func() bool { return a.linkUp("n1") })
 		if got := a.unreachable(); len(got) != 0 {

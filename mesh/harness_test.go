@@ -52,7 +52,7 @@ func newWorld(t *testing.T, o meshtest.Options) *world {
 	t.Cleanup(func() {
 		w.net.Close()
 		// The last probes of memberlist outlive its Shutdown by their time-outs; a bubble's clock stands still once its test has returned.
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 	})
 	return w
 }
@@ -184,7 +184,7 @@ func (w *world) eventually(limit time.Duration, what string, ok func() bool) tim
 		if time.Since(begin) > limit {
 			w.t.Fatalf("not within %v: %s", limit, what)
 		}
-		<-time.After(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 

@@ -42,7 +42,7 @@ func (w *world) idleCluster(n int, change ...func(*mesh.Options)) ([]*peer, *ato
 		w.eventually(known, "all are alive", func() bool { return p.count(mesh.Alive) == n })
 		p.Rest(true)
 	}
-	<-time.After(20 * time.Second)
+	time.Sleep(20 * time.Second)
 	return peers, sent
 }
 
@@ -51,7 +51,7 @@ func TestIdleMeshSendsFewPackets(t *testing.T) {
 		peers, sent := newWorld(t, meshtest.Options{Delay: time.Millisecond}).idleCluster(3)
 		rate := func() float64 {
 			before := sent.Load()
-			<-time.After(time.Minute)
+			time.Sleep(time.Minute)
 			return float64(sent.Load()-before) / 60 / 3
 		}
 		if got := rate(); got == 0 || got > 1 {
@@ -79,7 +79,7 @@ func TestFailureInAnIdleMesh(t *testing.T) {
 				w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 				peers, _ := w.idleCluster(c.nodes)
 				peers[0].Rest(!c.traffic)
-				<-time.After(time.Second)
+				time.Sleep(time.Second)
 				last := c.nodes - 1
 				peers[last].host.Stop()
 				took := w.eventually(c.limit, "all see the last one as failed", func() bool {
@@ -105,7 +105,7 @@ func TestLoopsOfAnIdleMeshWait(t *testing.T) {
 						paused[task] += d
 					}
 				})
-				<-time.After(10 * time.Minute)
+				time.Sleep(10 * time.Minute)
 				mu.Lock()
 				for _, task := range []string{"probeNode", "gossip", "pushPullNode"} {
 					if share := paused[task].Minutes() / 10 / 3; share < 0.7 {
@@ -113,7 +113,7 @@ func TestLoopsOfAnIdleMeshWait(t *testing.T) {
 					}
 				}
 				mu.Unlock()
-				<-time.After(10 * time.Millisecond) // the gossip loop has just begun to wait
+				time.Sleep(10 * time.Millisecond) // the gossip loop has just begun to wait
 				begun := time.Now()
 				if err := peers[0].Leave(t.Context()); err != nil || time.Since(begun) > 450*time.Millisecond {
 					t.Errorf("leaving took %s: %v", time.Since(begun), err)
@@ -128,13 +128,13 @@ func TestStreamsOfALargeIdleMesh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 		peers, _ := w.idleCluster(6)
-		<-time.After(time.Minute) // gossip has stopped repeating records
+		time.Sleep(time.Minute) // gossip has stopped repeating records
 		reader, sender := peers[0], peers[1]
 		count := func() int {
 			before := len(reader.heard("n1"))
 			for i := range 100 {
 				sender.Report(mesh.Load{AppliedIndex: 1, ForwardedIn: uint64(i)})
-				<-time.After(100 * time.Millisecond)
+				time.Sleep(100 * time.Millisecond)
 			}
 			return len(reader.heard("n1")) - before
 		}
@@ -146,9 +146,9 @@ func TestStreamsOfALargeIdleMesh(t *testing.T) {
 		if n := count(); n < 19 || n > 21 {
 			t.Errorf("an alert node heard %d records in 10 s", n)
 		}
-		<-time.After(20 * time.Second)
+		time.Sleep(20 * time.Second)
 		reader.Rest(true)
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		if n := count(); n > 2 { // gossip may bring one
 			t.Errorf("30 s later it heard %d records in 10 s", n)
 		}
@@ -168,7 +168,7 @@ func TestIdleMeshGossipsChanges(t *testing.T) {
 		for _, p := range peers {
 			p.Report(mesh.Load{AppliedIndex: 2})
 		}
-		<-time.After(20 * time.Second)
+		time.Sleep(20 * time.Second)
 		missing := 0
 		for _, p := range peers {
 			missing += 19
@@ -202,7 +202,7 @@ func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 			p.Rest(true)
 			p.SetHasApps(false)
 			w.join(p, peers[0])
-			<-time.After(2 * time.Second)
+			time.Sleep(2 * time.Second)
 			if up := countLinks(); up == 0 || up == aperture {
 				t.Errorf("%d links after 2 s, want some of %d", up, aperture)
 			}
@@ -211,7 +211,7 @@ func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 				p.SetHasApps(true)
 				limit = 50 * time.Millisecond
 			}
-			<-time.After(limit)
+			time.Sleep(limit)
 			if up := countLinks(); up != aperture {
 				t.Errorf("with an app: %v; %d links after %v, want %d", getsApp, up, limit, aperture)
 			}

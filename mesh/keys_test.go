@@ -21,7 +21,7 @@ func TestKeyRotation(t *testing.T) {
 				if err := p.SetKeys(keys[0], keys[1]); err != nil {
 					t.Fatal(err)
 				}
-				<-time.After(5 * time.Second)
+				time.Sleep(5 * time.Second)
 				for _, q := range peers {
 					for _, m := range q.Members() {
 						if m.Status != mesh.Alive {

@@ -40,7 +40,7 @@ func TestRecordsArriveWithin100ms(t *testing.T) {
 			t.Errorf("link %v, received %v ago", got.Link, time.Since(got.ReceivedAt))
 		}
 		// The same record over and over is a heartbeat, no news.
-		<-time.After(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		if heard := peers[0].heard("n1"); len(heard) != 2 { // the empty record before the first report, and this one
 			t.Errorf("OnLoad was called %d times", len(heard))
 		}
@@ -57,9 +57,9 @@ func TestRecordsArriveAtOnce(t *testing.T) {
 		peers := w.cluster(2)
 		w.eventually(time.Second, "link", func() bool { return peers[0].linkUp("n1") })
 		for i := range uint32(20) {
-			<-time.After(time.Duration(20+7*i) * time.Millisecond) // later and later after the last one
+			time.Sleep(time.Duration(20+7*i) * time.Millisecond) // later and later after the last one
 			peers[1].Report(mesh.Load{Connections: 10 * i})
-			<-time.After(2 * time.Millisecond)
+			time.Sleep(2 * time.Millisecond)
 			if got := peers[0].Loads()["n1"].Connections; got != 10*i {
 				t.Errorf("2 ms after the record with %d connections, the peer has that with %d", 10*i, got)
 			}
@@ -113,7 +113,7 @@ func TestDrainingPeerHasNoLink(t *testing.T) {
 		w.eventually(time.Second, "link", func() bool { return peers[0].linkUp("n1") })
 		peers[1].Report(mesh.Load{Draining: true})
 		w.eventually(100*time.Millisecond, "link down", func() bool { return !peers[0].linkUp("n1") })
-		<-time.After(3 * time.Second)
+		time.Sleep(3 * time.Second)
 		if s := peers[0].status("n1"); s != mesh.Alive {
 			t.Errorf("a draining peer is %s", s)
 		}
@@ -159,7 +159,7 @@ func TestGossipNeverOverwritesNewerStreamRecords(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: 2 * time.Millisecond, Jitter: 300 * time.Millisecond, Seed: 5})
 		peers := w.cluster(3)
 		for range 100 {
-			<-time.After(50 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond)
 			peers[1].Report(mesh.Load{})
 		}
 		synctest.Wait()
@@ -214,7 +214,7 @@ func TestStreamOfAnotherNodeIsRefused(t *testing.T) {
 		impostor = w.start(node(2), nil)
 		b := w.start(node(1), nil)
 		w.join(a, b)
-		<-time.After(3 * time.Second)
+		time.Sleep(3 * time.Second)
 		if up, _ := a.linked("n1"); len(up) != 0 {
 			t.Errorf("links to n1: %v", up)
 		}
@@ -236,7 +236,7 @@ func TestStreamOfAnotherCertificateIsRefused(t *testing.T) {
 				})
 				b := w.start(node(1), nil)
 				w.join(a, b)
-				<-time.After(3 * time.Second)
+				time.Sleep(3 * time.Second)
 				if up, _ := a.linked("n1"); len(up) > 0 != want {
 					t.Errorf("links to n1: %v", up)
 				}
@@ -285,7 +285,7 @@ func TestJunkOnALoadStream(t *testing.T) {
 				w.join(a, b)
 				w.join(c, b)
 				w.eventually(3*time.Second, "the link to n2", func() bool { return a.linkUp("n2") })
-				<-time.After(20 * time.Second)
+				time.Sleep(20 * time.Second)
 				if up, _ := a.linked("n1"); len(up) != 0 {
 					t.Errorf("links to n1: %v", up)
 				}
@@ -317,7 +317,7 @@ func TestFeedsAreBounded(t *testing.T) {
 			open = append(open, c)
 		}
 		synctest.Wait()
-		<-time.After(3 * time.Second)
+		time.Sleep(3 * time.Second)
 		closed := 0
 		for _, c := range open {
 			buf := make([]byte, 64<<10)
@@ -390,7 +390,7 @@ func TestEveryRecordNamesAllApps(t *testing.T) {
 		}
 		for range 100 {
 			peers[1].Report(mesh.Load{Apps: apps})
-			<-time.After(50 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond)
 		}
 		heard := peers[0].heard("n1")[1:] // the first is from before any report
 		if len(heard) < 5 {

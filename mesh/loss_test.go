@@ -29,7 +29,7 @@ func countFalseDeaths(peers []*peer, d time.Duration) (deaths int) {
 	const step = 100 * time.Millisecond
 	before := 0
 	for range d / step {
-		<-time.After(step)
+		time.Sleep(step)
 		failed := 0
 		for _, p := range peers {
 			failed += p.count(mesh.Failed)

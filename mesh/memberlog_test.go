@@ -21,7 +21,7 @@ func TestMemberlistLogsWithLevelsAndBounded(t *testing.T) {
 		if n := strings.Count(buf.String(), "[ERROR] mesh.memberlist: memberlist: Decrypt packet failed"); n != memberlistLines {
 			t.Errorf("%d lines of errors in:\n%s", n, buf.String())
 		}
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		l.Printf("[ERR] memberlist: later")
 		for _, want := range []string{"count=980", "[ERROR] mesh.memberlist: memberlist: later"} {
 			if !strings.Contains(buf.String(), want) {

@@ -218,7 +218,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		if _, err := b.Join(t.Context(), []string{a.host.Addr()}); !errors.Is(err, mesh.ErrOtherCluster) {
 			t.Errorf("error %v", err)
 		}
-		<-time.After(3 * time.Second)
+		time.Sleep(3 * time.Second)
 		if len(a.Members()) != 1 || len(b.Members()) != 1 {
 			t.Errorf("mixed: %v, %v", a.Members(), b.Members())
 		}
@@ -283,7 +283,7 @@ func TestNewIdentityAtTheSameAddress(t *testing.T) {
 		if err := peers[2].Close(); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 		wiped := node(2)
 		wiped.ID = "s2-new"
 		again := w.start(wiped, nil)
@@ -339,7 +339,7 @@ func TestPartitionHeals(t *testing.T) {
 			return peers[0].count(mesh.Failed) == 3 && peers[4].count(mesh.Failed) == 2
 		})
 		// Longer than memberlist remembers the dead: only our own calls can bring the sides together.
-		<-time.After(5 * time.Minute)
+		time.Sleep(5 * time.Minute)
 		if peers[0].count(mesh.Failed) != 3 {
 			t.Error("failed members were forgotten")
 		}
@@ -359,7 +359,7 @@ func TestGoneMembersAreForgotten(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.eventually(10*time.Second, "n1 failed", func() bool { return peers[0].status("n1") == mesh.Failed })
-		<-time.After(20 * time.Minute)
+		time.Sleep(20 * time.Minute)
 		if peers[0].status("n1") != mesh.Failed {
 			t.Error("forgotten too early")
 		}
@@ -374,7 +374,7 @@ func TestNoFalseDeathUnderLoss(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Loss: 0.05, Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond, Seed: 1})
 		peers := w.cluster(6)
 		for range 60 {
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 			for _, p := range peers {
 				if p.count(mesh.Failed) > 0 {
 					t.Fatalf("%s: %+v", p.name, p.Members())
@@ -389,12 +389,12 @@ func TestOneWayCutDoesNotFlap(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 		peers := w.cluster(4)
 		w.net.Cut(peers[0].host, peers[1].host)
-		<-time.After(10 * time.Second)
+		time.Sleep(10 * time.Second)
 		since := make(map[string]time.Time)
 		for _, m := range peers[2].Members() {
 			since[m.Name] = m.Since
 		}
-		<-time.After(30 * time.Second)
+		time.Sleep(30 * time.Second)
 		for _, m := range peers[2].Members() {
 			if m.Status != mesh.Alive || !m.Since.Equal(since[m.Name]) {
 				t.Errorf("%s flapped for a node that is not concerned: %+v", m.Name, m)

@@ -37,7 +37,7 @@ func openAlone(t *testing.T) *Mesh {
 	t.Cleanup(func() {
 		check(m.Close())
 		network.Close()
-		<-time.After(time.Minute) // memberlist's goroutines outlive Close
+		time.Sleep(time.Minute) // memberlist's goroutines outlive Close
 	})
 	synctest.Wait()
 	return m

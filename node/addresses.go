@@ -13,7 +13,7 @@ import (
 // reachEvery is the time between two measurements of what this server can serve.
 const reachEvery = 250 * time.Millisecond
 
-func newAddresses(n *Node) *address.Manager {
+func (n *Node) newAddresses() *address.Manager {
 	return address.New(address.Options{AppBind: n.s.AppBind, Privileged: privilege.CheckNetwork,
 		Alone: func() bool { return len(n.cluster.PermanentOthers()) == 0 }, Logger: n.log,
 		Taken: func(ip string) {
@@ -52,7 +52,7 @@ func (n *Node) serveAddresses(ctx context.Context) {
 		if len(n.cluster.State().FloatingAddresses()) == 0 {
 			n.addresses.Serve(address.Reach{})
 		} else {
-			n.addresses.Serve(measureReach(n))
+			n.addresses.Serve(n.measureReach())
 			next, changed = time.After(reachEvery), nil
 		}
 		select {

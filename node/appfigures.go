@@ -6,7 +6,7 @@ import (
 )
 
 // readAppFigures returns what /metrics says of each app.
-func readAppFigures(n *Node) map[string]telemetry.AppFigures {
+func (n *Node) readAppFigures() map[string]telemetry.AppFigures {
 	all := map[string]telemetry.AppFigures{"": {Requests: new(n.plane.Counters.Unrouted.Totals())}}
 	for name, counter := range n.plane.Counters.List(n.cluster.State()) {
 		all[name] = telemetry.AppFigures{Requests: new(counter.Totals())}

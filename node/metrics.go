@@ -16,10 +16,10 @@ func (n *Node) firstExpiry() float64 {
 
 // collect offers the figures that are plain numbers as metrics.
 func (n *Node) collect() error {
-	if err := n.tele.CollectApps(func() map[string]telemetry.AppFigures { return readAppFigures(n) }); err != nil {
+	if err := n.tele.CollectApps(func() map[string]telemetry.AppFigures { return n.readAppFigures() }); err != nil {
 		return err
 	}
-	if err := n.tele.CollectCapacity(func() *telemetry.CapacityFigures { return readCapacityFigures(n) }); err != nil {
+	if err := n.tele.CollectCapacity(func() *telemetry.CapacityFigures { return n.readCapacityFigures() }); err != nil {
 		return err
 	}
 	for _, m := range slices.Concat(n.plane.Counts(), n.workers.Assets.Counts(), []telemetry.Count{
@@ -48,7 +48,7 @@ func (n *Node) collect() error {
 	return nil
 }
 
-func readCapacityFigures(n *Node) *telemetry.CapacityFigures {
+func (n *Node) readCapacityFigures() *telemetry.CapacityFigures {
 	c := n.control.Capacity()
 	if c == nil {
 		return nil

@@ -29,7 +29,6 @@ import (
 	"meshnode/node/dataplane/primaries"
 	"meshnode/node/host/cgroup"
 	"meshnode/node/host/load"
-	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/telemetry"
 	"meshnode/node/workers"
@@ -171,7 +170,7 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 // run is one life of the node, from open to close.
 func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	n.addresses = newAddresses(n)
+	n.addresses = n.newAddresses()
 	// The whole node keeps running until its floating addresses have moved: clients still arrive here.
 	defer context.AfterFunc(ctx, func() {
 		n.addresses.Leave()
@@ -258,7 +257,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: delivery.NewChunkReader(files),
+	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: files.NewChunkReader(),
 		Modified: func(app string) uint64 { return n.cluster.State().Apps.Named(app).Modified },
 		Running:  func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
 	n.closeLater("shared files", files.Close)
@@ -289,17 +288,17 @@ func (n *Node) openPlane(ctx context.Context) error {
 		Workers: n.workers, Insights: n.insights, Sampler: n.sampler, Certificates: n.certs.Warnings, Setting: n.certs.Setting,
 		Addresses: n.addresses.Status, Keeper: n.o.Keeper, Drain: n.drain, End: n.end, Logger: n.log})
 	n.closeLater("audit log", n.control.Close)
-	runner := newTaskRunner(n)
+	runner := n.newTaskRunner()
 	n.life.wg.Go(func() { runner.Run(ctx) })
 	n.life.wg.Go(func() { kept.Run(ctx) })
 	n.life.routes = newExtraRoutes(board, runner, kept)
 	return nil
 }
 
-func newTaskRunner(n *Node) *tasks.Runner {
+func (n *Node) newTaskRunner() *tasks.Runner {
 	return tasks.New(tasks.Options{Folder: n.dir.Dir, NoWorkers: n.s.NoWorkers, Cluster: n.cluster, Workers: n.workers,
 		Gather: n.control.Gather,
-		Groups: supervisor.ControlGroups(n.plane.Supervisor), Logger: n.log.Named("tasks"), Metrics: n.tele.Metrics,
+		Groups: n.plane.Supervisor.ControlGroups(), Logger: n.log.Named("tasks"), Metrics: n.tele.Metrics,
 		OpenSecrets: func(app spec.App) ([]string, error) {
 			app, err := n.joiner.Keys.SealSecrets(app, n.cluster.State().Apps.Named(app.Name)) // that fills in the stored ones
 			if err != nil {

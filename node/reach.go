@@ -16,7 +16,7 @@ const maxUnservedNames = 3
 const maxLinkedServers = 17
 
 // measureReach compares the apps with the load records of this server and of the peers that it reaches.
-func measureReach(n *Node) address.Reach {
+func (n *Node) measureReach() address.Reach {
 	records := [][]mesh.AppLoad{n.plane.Loads.Reported()}
 	members := n.cluster.Members()
 	reached := 1 // temporary servers serve, but make no majority
@@ -53,7 +53,7 @@ func reachOf(apps spec.Apps, records [][]mesh.AppLoad, minority bool) address.Re
 		case ready: // as a last resort, of which status tells
 			r.Impaired++
 			continue
-		case spec.TierOf(*app) == spec.TierFront:
+		case app.Tier() == spec.TierFront:
 			r.Unserved++
 		default:
 			r.Impaired++

@@ -7,7 +7,6 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/config/clock"
-	"meshnode/node/dataplane"
 	"meshnode/store/spec"
 )
 
@@ -36,7 +35,7 @@ func (n *Node) keepReporting(ctx context.Context) {
 	for {
 		now := time.Now()
 		rests := n.plane.Balancer.Idle(now, restAfter, n.reportSoon)
-		if rests && dependsOnLinks(n, &services) { // a node that does not rest is alert anyway
+		if rests && n.dependsOnLinks(&services) { // a node that does not rest is alert anyway
 			n.cluster.Gossip.StayAlert()
 		}
 		n.cluster.Gossip.Rest(rests)
@@ -60,10 +59,10 @@ func (n *Node) keepReporting(ctx context.Context) {
 
 // dependsOnLinks reports whether this node must notice a cut link soon, also while it places nothing: to reset connections, to give up a
 // floating address, or to take its instance of a service out of the routing.
-func dependsOnLinks(n *Node, services *spec.Selection) bool {
+func (n *Node) dependsOnLinks(services *spec.Selection) bool {
 	state := n.cluster.State()
 	hasCheck := func(_ *spec.Cluster, app spec.App) bool { return app.Service.Serves != "" }
-	return n.plane.Proxy.Stats().Open > 0 || dataplane.HasPeerStreams(n.plane) ||
+	return n.plane.Proxy.Stats().Open > 0 || n.plane.HasPeerStreams() ||
 		state.Setting(spec.SettingAddress) != "" || len(services.In(state, hasCheck)) > 0
 }
 

@@ -28,7 +28,7 @@ func (n *Node) openPeers(ctx context.Context) error {
 		n.closeLater("admissions", admissions.Close)
 		n.life.wg.Go(func() { n.joiner.Door.Serve(ctx, admissions) })
 	}
-	n.serveAPI(ctx, "peer api", n.cluster.Mux.Listen(mux.API), peerRoutes(n), api.Access{Caller: callerVia(api.ViaPeer)})
+	n.serveAPI(ctx, "peer api", n.cluster.Mux.Listen(mux.API), n.peerRoutes(), api.Access{Caller: callerVia(api.ViaPeer)})
 	n.closeLater("peer clients", n.cluster.Close)
 	return nil
 }
@@ -41,23 +41,23 @@ func (n *Node) openOperators(ctx context.Context) error {
 	if n.joiner.Keys != nil {
 		remote := access
 		remote.Caller = callerVia(api.ViaRemote)
-		n.serveAPI(ctx, "operators", n.cluster.Mux.Listen(mux.Operator), operatorRoutes(n), remote)
+		n.serveAPI(ctx, "operators", n.cluster.Mux.Listen(mux.Operator), n.operatorRoutes(), remote)
 	}
 	l, err := listenControl(n.dir.Path(config.SocketName))
 	if err != nil {
 		return err
 	}
-	n.serveAPI(ctx, "control socket", l, operatorRoutes(n), access)
+	n.serveAPI(ctx, "control socket", l, n.operatorRoutes(), access)
 	return nil
 }
 
 // operatorRoutes are all operations that a node answers for operators, and peerRoutes those for peers.
-func operatorRoutes(n *Node) []api.Route {
+func (n *Node) operatorRoutes() []api.Route {
 	return slices.Concat(n.control.Routes(), n.joiner.Routes(), n.certs.Routes(), n.workers.Files.Routes(), n.doctor().Routes(),
 		n.life.routes.operators)
 }
 
-func peerRoutes(n *Node) []api.Route {
+func (n *Node) peerRoutes() []api.Route {
 	return slices.Concat(n.control.PeerRoutes(), n.joiner.PeerRoutes(), n.leader.PeerRoutes(), n.workers.Files.PeerRoutes(),
 		n.doctor().PeerRoutes(), n.insights.PeerRoutes(), n.life.routes.peers)
 }

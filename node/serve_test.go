@@ -28,7 +28,7 @@ func TestEveryOperationIsAnswered(t *testing.T) {
 	defer n.control.Close()
 	n.life.routes = newExtraRoutes(nil, nil, nil)
 	var got string
-	for _, routes := range [][]api.Route{operatorRoutes(n), peerRoutes(n)} {
+	for _, routes := range [][]api.Route{n.operatorRoutes(), n.peerRoutes()} {
 		var lines []string
 		for _, r := range routes {
 			lines = append(lines, r.String())

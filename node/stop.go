@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -44,7 +43,7 @@ func (n *Node) finish() {
 	n.cluster.Draining.Store(true)
 	apps := n.cluster.State().Apps
 	in := func(tier spec.Tier) func(string) bool {
-		return func(app string) bool { return spec.TierOf(apps.Named(app)) == tier }
+		return func(app string) bool { return apps.Named(app).Tier() == tier }
 	}
 	n.plane.Shut()
 	n.plane.StopAccepting(in(spec.TierFront))
@@ -66,7 +65,7 @@ func (n *Node) finish() {
 	if n.plane.Proxy.Drained(ctx) != nil {
 		n.log.Warn("connections that peers serve were cut", "count", n.plane.Proxy.Stats().Open)
 	}
-	if cut := dataplane.AwaitPeerStreams(ctx, n.plane); cut > 0 {
+	if cut := n.plane.AwaitPeerStreams(ctx); cut > 0 {
 		n.log.Warn("responses on their way to peers may have been cut", "count", cut)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/cluster/join"
 	"meshnode/node/config"
-	"meshnode/node/dataplane"
 )
 
 // lingerLimit is how long a node that was replaced by another binary carries the connections that cross it to their end.
@@ -50,7 +49,7 @@ func (n *Node) handOver(ctx context.Context) error {
 		}
 	}
 	n.life.closers = nil
-	dataplane.Vacated(n.plane)
+	n.plane.Vacated()
 	n.dir.Close()
 	if err := n.o.Keeper.Yielded(); err != nil {
 		return fmt.Errorf("hand over to the new binary: %w", err)

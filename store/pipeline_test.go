@@ -61,14 +61,14 @@ func TestFollowerHearsNewsAtOnce(t *testing.T) {
 		}
 		before := len(under.all)
 		for range 20 {
-			<-time.After(75 * time.Millisecond)
+			time.Sleep(75 * time.Millisecond)
 			say(known)
 		}
 		if n := len(under.all) - before; n < 6 || n > 7 {
 			t.Errorf("what a follower knows was said %d times in 1.5 s", n)
 		}
 		under.err = errors.New("the stream has ended")
-		<-time.After(repeatEvery)
+		time.Sleep(repeatEvery)
 		if _, err := p.AppendEntries(&known, &raft.AppendEntriesResponse{}); !errors.Is(err, under.err) {
 			t.Errorf("the error is %v", err)
 		}
@@ -98,7 +98,7 @@ func TestPipelineOfAnIdleClusterWaits(t *testing.T) {
 				begun := time.Now()
 				heartbeats.Go(func() {
 					for time.Since(begun) < c.after {
-						<-time.After(100 * time.Millisecond)
+						time.Sleep(100 * time.Millisecond)
 						p.noteHeartbeat(true)
 					}
 					c.then(p)
@@ -123,7 +123,7 @@ func TestIdleClusterReactsAtOnce(t *testing.T) {
 		leader := c.stores["s1"]
 		within := func(limit time.Duration, what string, do func()) {
 			t.Helper()
-			<-time.After(7 * time.Second)
+			time.Sleep(7 * time.Second)
 			begun := time.Now()
 			if do(); time.Since(begun) > limit {
 				t.Errorf("%s took %s", what, time.Since(begun))
@@ -153,10 +153,10 @@ func TestIdleClusterReactsAtOnce(t *testing.T) {
 func TestIdleFollowerGetsTwoHeartbeatsASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3)
-		<-time.After(2 * calmAfter)
+		time.Sleep(2 * calmAfter)
 		term, contacts := c.stores["s1"].Status().Term, make(map[time.Time]bool)
 		for range 1000 {
-			<-time.After(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond)
 			contacts[c.stores["s2"].raft.LastContact()] = true
 			if status := c.stores["s2"].Status(); !status.Quorum || status.Term != term {
 				t.Fatalf("%+v", status)

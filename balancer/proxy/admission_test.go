@@ -16,7 +16,7 @@ func TestEnterGivesBothSlotsBack(t *testing.T) {
 	s := new(Server)
 	s.InitGate(app, Gate{Connections: 2, PerClient: 1})
 	s.InitGate(app, Gate{}) // the first one holds
-	enter := func(client string) func() { return Enter(s, app, netip.MustParseAddr(client)) }
+	enter := func(client string) func() { return s.Enter(app, netip.MustParseAddr(client)) }
 	first, same, second, third := enter("2001:db8::1"), enter("2001:db8::2"), enter("127.0.0.1"), enter("127.0.0.2")
 	if first == nil || same != nil || second == nil || third != nil {
 		t.Fatal("want one connection of each client, and two in all")
@@ -42,7 +42,7 @@ func TestInitGateSetsAGateThatWasOnlyLookedUp(t *testing.T) {
 	s.gates.of(app)
 	s.InitGate(app, Gate{Connections: 1})
 	client := netip.MustParseAddr("127.0.0.1")
-	if first, second := Enter(s, app, client), Enter(s, app, client); first == nil || second != nil {
+	if first, second := s.Enter(app, client), s.Enter(app, client); first == nil || second != nil {
 		t.Error("want one connection to be let in, and the next to be refused")
 	}
 }

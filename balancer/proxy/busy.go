@@ -73,7 +73,7 @@ func (q *busyQueue) look() {
 			return
 		}
 		c := q.conns[0]
-		balancer.OnChange(q.app, q.call) // before the pick, so that no change between the two is missed
+		q.app.OnChange(q.call) // before the pick, so that no change between the two is missed
 		r, err := c.pick(nil)
 		if left := time.Until(c.until); errors.Is(err, balancer.ErrBusy) && left > 0 && !q.s.isClosing() {
 			q.timer.Reset(min(left, stallLook))
@@ -84,7 +84,7 @@ func (q *busyQueue) look() {
 		last := len(q.conns) == 0
 		if last {
 			q.timer.Stop()
-			balancer.OnChange(q.app, nil)
+			q.app.OnChange(nil)
 			delete(b.byApp, q.app)
 		}
 		b.mu.Unlock()

@@ -16,7 +16,7 @@ func TestRushTakesTheLinesThatAreThere(t *testing.T) {
 	var dials atomic.Int64
 	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
 		dials.Add(1)
-		<-time.After(10 * time.Millisecond) // what a handshake takes
+		time.Sleep(10 * time.Millisecond) // what a handshake takes
 		return b.dial(ctx, node)
 	}})
 	m := b.node("b", Options{})
@@ -70,7 +70,7 @@ func TestBurstOutlastsThePatience(t *testing.T) {
 	const handshake = forward.AnswerLimit / 2
 	b := newBench(t)
 	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
-		<-time.After(handshake)
+		time.Sleep(handshake)
 		return b.dial(ctx, node)
 	}})
 	m := b.node("b", Options{})

@@ -193,7 +193,7 @@ func (g *gate) leave(counted netip.Addr) {
 }
 
 // Enter counts a connection that asks for an app at a port which several apps share. leave takes it back; it is nil where the app, or the client, has all that it may have.
-func Enter(s *Server, app string, client netip.Addr) (leave func()) {
+func (s *Server) Enter(app string, client netip.Addr) (leave func()) {
 	g := s.gates.of(app)
 	if g.enter() != nil {
 		return nil

@@ -40,7 +40,7 @@ func (s *Server) makeWay(app, addr string) bool {
 
 // Move is Listen for a listener that is open on another host of the same port. The new socket shares the port with the old
 // ones, because workers close theirs a moment later. The old listener is closed in any case.
-func Move(s *Server, app, key, network, addr string) (netip.AddrPort, error) {
+func (s *Server) Move(app, key, network, addr string) (netip.AddrPort, error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	shared := s.makeWay(app, addr)

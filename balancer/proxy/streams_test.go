@@ -86,7 +86,7 @@ func TestBurstAtADoorWithoutWorkers(t *testing.T) {
 			turned.Add(1)
 			return nil, errors.New("too many handshakes")
 		}
-		<-time.After(2 * time.Millisecond) // what a handshake takes
+		time.Sleep(2 * time.Millisecond) // what a handshake takes
 		return b.dial(ctx, node)
 	}})
 	m := b.node("b", Options{})

@@ -54,7 +54,7 @@ func sendAtRate(ctx context.Context, client *http.Client, url string, rate float
 	var requests sync.WaitGroup
 	random := rand.New(rand.NewPCG(1, 2))
 	for next := time.Now(); ctx.Err() == nil; next = next.Add(time.Duration(random.ExpFloat64() / rate * float64(time.Second))) {
-		<-time.After(time.Until(next))
+		time.Sleep(time.Until(next))
 		requests.Go(func() {
 			if !fetchPage(client, url) {
 				failed.Add(1)

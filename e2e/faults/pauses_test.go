@@ -24,7 +24,7 @@ func TestPausesCostNoRequest(t *testing.T) {
 	suite.AwaitAllServe(t, c, nodes[0])
 	sent := 0
 	for range crowds {
-		<-time.After(4*time.Second + time.Duration(rand.Int64N(int64(3*time.Second))))
+		time.Sleep(4*time.Second + time.Duration(rand.Int64N(int64(3*time.Second))))
 		var wg sync.WaitGroup
 		for i := range parallel {
 			wg.Go(func() {

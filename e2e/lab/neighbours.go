@@ -10,7 +10,7 @@ import (
 // Crowded reports whether others use more than half of this machine's processors. It takes half a second, in which the caller does nothing else.
 func Crowded() bool {
 	idle, all := ticks()
-	<-time.After(500 * time.Millisecond)
+	time.Sleep(500 * time.Millisecond)
 	idleNow, allNow := ticks()
 	return 2*(idleNow-idle) < allNow-all
 }

@@ -147,7 +147,7 @@ func (c *cluster) startLoad(port, rate int, path string) *load {
 type pausingReader time.Duration
 
 func (r pausingReader) Read([]byte) (int, error) {
-	<-time.After(time.Duration(r))
+	time.Sleep(time.Duration(r))
 	return 0, io.EOF
 }
 

@@ -150,7 +150,7 @@ func TestScriptsEndWithTheirTime(t *testing.T) {
 	s := newShop(t, 2, programKeys+", keep_assets: 6s")
 	project.ExpectText(t, s.release("1"), "for 6s after a deploy")
 	s.release("2", "-canary", "1")
-	<-time.After(7 * time.Second) // the time must not run while the canary is held
+	time.Sleep(7 * time.Second) // the time must not run while the canary is held
 	s.N.Must("promote", "shop")
 	late := s.join()
 	s.expectScripts(late, "1")

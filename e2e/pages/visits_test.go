@@ -55,7 +55,7 @@ func (b *browser) visit(pause time.Duration) (string, error) {
 		return "", fmt.Errorf("the page: %+v", page)
 	}
 	for i, path := range scriptPath.FindAllString(page.body, -1) {
-		<-time.After(time.Duration(i) * pause)
+		time.Sleep(time.Duration(i) * pause)
 		if a := b.get(path); a.status != http.StatusOK || !strings.HasSuffix(a.body, " "+title[1]) {
 			return "", fmt.Errorf("%s of version %s: %+v", path, title[1], a)
 		}

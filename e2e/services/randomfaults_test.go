@@ -104,7 +104,7 @@ func (p *pair) awaitBut(host int, after time.Duration) {
 
 func (p *pair) cutFor(host int, span time.Duration) {
 	p.Host(host).Cut()
-	<-time.After(span) // the fault's length
+	time.Sleep(span) // the fault's length
 	p.Host(host).Mend()
 	p.awaitAll(time.Second)
 }

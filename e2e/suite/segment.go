@@ -212,9 +212,9 @@ func (s *Segment) Outage(ip string, fault func()) (time.Duration, bool) {
 	WaitRandomTime()
 	begun := time.Now()
 	fault()
-	<-time.After(100 * time.Millisecond) // signals arrive asynchronously: a last answer of the owner must not count
+	time.Sleep(100 * time.Millisecond) // signals arrive asynchronously: a last answer of the owner must not count
 	took := s.Answered(ip).Sub(begun)
-	<-time.After(200 * time.Millisecond) // for the observer
+	time.Sleep(200 * time.Millisecond) // for the observer
 	return took, len(KeepDoubleOwned(stop())) > 0
 }
 

@@ -71,7 +71,7 @@ func TestStoppedWorker(t *testing.T) {
 		if err := syscall.Kill(ws[0].PID, syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
 		load := lab.StartLoad(300, []*http.Client{fresh}, url)
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 600) })
 		sent, failed, served := load.Stop()

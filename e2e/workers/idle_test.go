@@ -42,7 +42,7 @@ func awaitRest(t *testing.T, pid int) {
 	t.Helper()
 	lab.Eventually(t, 40*time.Second, func() error {
 		before := countWakeUps(t, pid, strconv.Itoa(pid))
-		<-time.After(3 * time.Second)
+		time.Sleep(3 * time.Second)
 		if woken := countWakeUps(t, pid, strconv.Itoa(pid)) - before; woken > 4 {
 			return fmt.Errorf("the worker has woken up %d times in 3 s", woken)
 		}
@@ -69,7 +69,7 @@ func TestIdleWorkersRest(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = syscall.Kill(workers[0].PID, syscall.SIGCONT) }()
-			<-time.After(2 * time.Second) // the manual promises 1.4 s
+			time.Sleep(2 * time.Second) // the manual promises 1.4 s
 			load := lab.StartLoad(100, []*http.Client{l.Client(true)}, []string{n.URL(3000, "/")})
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 100) })
 			if sent, failed, served := load.Stop(); len(failed) > 0 || len(served) != 1 {
@@ -96,7 +96,7 @@ func TestWorkerWithoutPreloadOutlivesTheNodeProcess(t *testing.T) {
 		}
 		return suite.CheckAgreed(n)
 	})
-	<-time.After(4 * time.Second) // for a ping, the limit of 1 s and a replacement
+	time.Sleep(4 * time.Second) // for a ping, the limit of 1 s and a replacement
 	if after := suite.Pids(t, n); !maps.Equal(before, after) {
 		t.Errorf("the workers were %v and are %v", before, after)
 	}
@@ -111,7 +111,7 @@ func BenchmarkIdle(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	<-time.After(20 * time.Second) // V8 tidies its memory up after a start
+	time.Sleep(20 * time.Second) // V8 tidies its memory up after a start
 	read := func() (cpu, switches, wakeUps float64) {
 		for _, n := range nodes {
 			cpu += n.CPU().Seconds() * 100 / float64(len(nodes))
@@ -124,7 +124,7 @@ func BenchmarkIdle(b *testing.B) {
 	}
 	cpuBefore, switchesBefore, wakeUpsBefore := read()
 	for b.Loop() {
-		<-time.After(10 * time.Second)
+		time.Sleep(10 * time.Second)
 	}
 	cpu, switches, wakeUps := read()
 	b.ReportMetric((cpu-cpuBefore)/b.Elapsed().Seconds(), "%CPU/node")

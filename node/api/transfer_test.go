@@ -84,7 +84,7 @@ func TestTransferEndsWhenThePeerFreezes(t *testing.T) {
 type slowReader struct{ from io.Reader }
 
 func (s slowReader) Read(b []byte) (int, error) {
-	<-time.After(2 * stallTime)
+	time.Sleep(2 * stallTime)
 	return s.from.Read(b[:1])
 }
 
@@ -98,7 +98,7 @@ func TestTransferOutlastsQuietPhases(t *testing.T) {
 		err := transferWith(t, Transfer{Send: slowReader{strings.NewReader("ab")}, Read: read}, func(body io.Reader, answer io.Writer) {
 			_, _ = io.Copy(io.Discard, body)
 			for _, text := range []string{headOfTwoBytes, "a", "b"} {
-				<-time.After(stallTime - time.Second)
+				time.Sleep(stallTime - time.Second)
 				_, _ = io.WriteString(answer, text)
 			}
 		})

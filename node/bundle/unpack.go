@@ -133,7 +133,7 @@ func (d *Depot) writeAll(ctx context.Context, root *os.Root, all []part, total i
 	if err := work.Wait(); err != nil || t.Ledger == "" {
 		return err
 	}
-	<-time.After(2 * clockTick) // from now on a change gives a file another stamp
+	time.Sleep(2 * clockTick) // from now on a change gives a file another stamp
 	return saveChecked(t.Ledger, slices.Concat(append([][]byte{[]byte(ledgerForm)}, entries...)...))
 }
 

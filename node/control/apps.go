@@ -141,7 +141,7 @@ func (c *apps) prepare(ctx context.Context, app spec.App, checked map[string]boo
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	if c.keys != nil { // without a cluster key nothing can be sealed
-		app = spec.MovePasswordToSecrets(app)
+		app = app.MovePasswordToSecrets()
 	}
 	old := c.cluster.State().Apps.Named(app.Name)
 	app, err := c.withFiles(ctx, app, checked)

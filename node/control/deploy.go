@@ -74,12 +74,12 @@ func warnOfUntriedSteps(d spec.Deployment) (notes []string) {
 
 // checkStageHosts refuses a stage that would wait for the requests of another site, and take them when that one stops.
 func checkStageHosts(app spec.App, state *spec.Cluster) error {
-	if !spec.IsStaged(app) {
+	if !app.IsStaged() {
 		return nil
 	}
 	for _, other := range state.Apps.All() {
 		i := slices.IndexFunc(app.Web.Hosts, func(host string) bool { return slices.Contains(other.Web.Hosts, host) })
-		if i >= 0 && !spec.IsStaged(other) && slices.Equal(other.Web.Paths, app.Web.Paths) {
+		if i >= 0 && !other.IsStaged() && slices.Equal(other.Web.Paths, app.Web.Paths) {
 			return api.Errorf(api.CodeConflict, "give "+app.Name+" another one with -host", "%s has the host %s", other.Name,
 				app.Web.Hosts[i])
 		}

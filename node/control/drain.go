@@ -20,7 +20,7 @@ func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (a
 	}
 	if api.Note(ctx, "node", node); in.Undo {
 		api.Note(ctx, "undo", "true")
-	} else if older := listUnableToDrain(ctx, c); len(older) > 0 {
+	} else if older := c.listUnableToDrain(ctx); len(older) > 0 {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade that server first",
 			"the server %s runs an older version of meshnode, or does not answer; an older one cannot drain a server", older[0])
 	} else if m := c.cluster.Members()[node]; m.IsTemporary() {
@@ -33,7 +33,7 @@ func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (a
 }
 
 // listUnableToDrain names the servers that may not know drains. Gossip vouches for a silent one that was just switched off.
-func listUnableToDrain(ctx context.Context, c *apps) []string {
+func (c *apps) listUnableToDrain(ctx context.Context) []string {
 	return slices.DeleteFunc(c.older(ctx, fsm.VersionOfDeployments), func(name string) bool {
 		return c.cluster.Members()[name].KnowsTemporary()
 	})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/dataplane"
 	prints "meshnode/node/supervisor/output"
 )
 
@@ -58,7 +57,7 @@ func (c *output) tendLocal(_ context.Context, _ api.Request, o api.Order) (api.N
 		return api.None{}, c.sup.Logs().Reopen(o.App)
 	case api.OrderReset:
 		c.sup.ResetRestarts(o.App)
-		dataplane.ResetPrimaries(c.plane, o.App) // not for all apps at once: that is no decision about a database
+		c.plane.ResetPrimaries(o.App) // not for all apps at once: that is no decision about a database
 		return api.None{}, nil
 	case api.OrderSignal:
 		if err := c.sup.Signal(o.App, o.Signal); err != nil {

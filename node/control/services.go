@@ -17,7 +17,7 @@ const maxReasons = 3
 // exposureWarnings name the ports of well-known services and of guarded sites that this server or its workers open to all addresses.
 func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
-	scan := supervisor.NewPortScan(c.sup)
+	scan := c.sup.NewPortScan()
 	for name, app := range scope.In(c.cluster.State()) {
 		for _, e := range app.Exposures(c.o.Settings.AppBind) {
 			out = append(out, api.Warning{Code: "exposed", App: name, What: e.What, Remedy: e.Remedy})

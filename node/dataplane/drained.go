@@ -36,7 +36,7 @@ func (r *routes) shut() {
 const drainLook = 20 * time.Millisecond
 
 // countConnections makes Drained wait for the connections of an adopted worker. Its own report may come after Drained has looked.
-func countConnections(p *Plane, w supervisor.Worker, ports []uint16) {
+func (p *Plane) countConnections(w supervisor.Worker, ports []uint16) {
 	if err := p.Proxy.Recover(w.App, w.ID, w.PID, false, ports...); err != nil {
 		p.log.Warn("a draining worker may end before its connections", "worker", w.ID, "err", err)
 	}
@@ -64,7 +64,7 @@ func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
 
 // AwaitPeerStreams waits until the request streams from other servers are closed, and returns how many are left when ctx ends.
 // A worker is drained as soon as its response is in the buffers, which the end of this process would discard.
-func AwaitPeerStreams(ctx context.Context, p *Plane) (left int64) {
+func (p *Plane) AwaitPeerStreams(ctx context.Context) (left int64) {
 	look := time.NewTicker(drainLook)
 	defer look.Stop()
 	for p.requests.peerStreams.Load() > 0 && ctx.Err() == nil {
@@ -77,7 +77,7 @@ func AwaitPeerStreams(ctx context.Context, p *Plane) (left int64) {
 }
 
 // HasPeerStreams reports whether other servers have request streams open to this one.
-func HasPeerStreams(p *Plane) bool { return p.requests.peerStreams.Load() > 0 }
+func (p *Plane) HasPeerStreams() bool { return p.requests.peerStreams.Load() > 0 }
 
 // Marks are the workers that a successor may not take for drained.
 type Marks struct {

@@ -74,7 +74,7 @@ func (p *Plane) syncListeners(before *spec.Cluster) *spec.Cluster {
 			}
 			if held, unsure := p.heldByProgram(app, addr); held {
 				p.awaitsProgram = p.awaitsProgram || unsure
-				leaveAlone(p.routes, listenKey{app.Name, key}) // the program may have moved here
+				p.routes.leaveAlone(listenKey{app.Name, key}) // the program may have moved here
 				continue
 			}
 			if _, err := p.routes.open(listenKey{app.Name, key}, host, port, false); err != nil {

@@ -177,7 +177,7 @@ func testWhoHasThePortsOfSites(t *testing.T, p *testPlane) {
 		{"given", port, false, false}, {"owner", port, false, false}, {"staged", 6, false, true}, {"site", 7, false, true},
 		{"former", 7, false, false}, {"site", 8, false, true}, {"site", 9, false, false},
 	} {
-		got := [2]bool{public(c, tc.app, tc.port), leavesPort(p.routes, c, tc.app, tc.port)}
+		got := [2]bool{public(c, tc.app, tc.port), p.routes.leavesPort(c, tc.app, tc.port)}
 		check(t, fmt.Sprint("public and leaves for ", tc.app, " at ", tc.port), got, [2]bool{tc.public, tc.leaves})
 	}
 }
@@ -226,7 +226,7 @@ func testPortIsClearedOnlyWhereNobodyListens(t *testing.T, p *testPlane) {
 	check(t, "cleared though in use", p.routes.clear("new", q.Port), false)
 	owner, _ := p.routes.owner(q.Port)
 	check(t, "owner", owner, "old")
-	check(t, "listeners of the service", len(serviceHooks(p.routes).Listeners("old")), 1)
+	check(t, "listeners of the service", len(p.routes.serviceHooks().Listeners("old")), 1)
 	listed := api.Listener{App: "old", Node: "h1", Addr: localAddr(q.Port), State: api.ListenerOpen, Learned: true, Key: "key", Held: true}
 	check(t, "listed", slices.Contains(p.Listeners(), listed), true)
 	p.routes.Unlisten(w, "key")

@@ -116,7 +116,7 @@ func (s *Loads) Heard(peer string, l mesh.Load, at time.Time) {
 	named := l.Apps
 	if l.Draining { // its services stop last, and are better than none until then
 		apps := s.plane.cluster.State().Apps
-		gone := func(a mesh.AppLoad) bool { return a.Ready == 0 || !spec.IsService(apps.Named(a.App)) }
+		gone := func(a mesh.AppLoad) bool { return a.Ready == 0 || !apps.Named(a.App).IsService() }
 		named = slices.DeleteFunc(slices.Clone(named), gone)
 		for i := range named {
 			named[i].Hung = true

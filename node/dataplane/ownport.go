@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"strconv"
 	"sync"
-
-	"meshnode/balancer/proxy"
 )
 
 // ownPorts keeps the listeners of apps on the hosts that own_port asks for.
@@ -43,7 +41,7 @@ func (r ownPorts) listen(k listenKey, host string, port int, only6 bool) (netip.
 		return bound, err
 	}
 	r.stopDirectAccepts(k)
-	return proxy.Move(r.Proxy, k.app, k.key, network, addr)
+	return r.Proxy.Move(k.app, k.key, network, addr)
 }
 
 // forget drops what is known of an app's listeners.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"meshnode/balancer/proxy/relay"
-	"meshnode/store/spec"
 )
 
 const (
@@ -42,11 +41,11 @@ func (p *Pauses) Lost(peer string) {
 	if !known {
 		paused = pausedPeer{time.Now(), make(map[string]bool), make(map[string]time.Time)}
 		for name, app := range p.plane.cluster.State().Apps.All() {
-			if !spec.IsService(app) {
+			if !app.IsService() {
 				continue
 			}
 			paused.services[name], paused.movable[name] = true, paused.since
-			if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && servesElsewhere(p.plane, name) {
+			if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && p.plane.servesElsewhere(name) {
 				paused.movable[name] = paused.since.Add(poolPauseLimit)
 			}
 		}
@@ -106,7 +105,7 @@ func (p *Pauses) endWaits(now time.Time) bool {
 			continue
 		}
 		for app, from := range paused.movable {
-			if !now.Before(from) && servesElsewhere(p.plane, app) {
+			if !now.Before(from) && p.plane.servesElsewhere(app) {
 				p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return tag == relay.Tag{App: app, Outbound: true} })
 				delete(paused.movable, app)
 			}
@@ -116,7 +115,7 @@ func (p *Pauses) endWaits(now time.Time) bool {
 }
 
 // servesElsewhere reports whether an app has an instance that this server hears, and that passes its checks.
-func servesElsewhere(p *Plane, app string) bool {
+func (p *Plane) servesElsewhere(app string) bool {
 	picker := p.Balancer.Lookup(app)
 	if picker == nil {
 		return false

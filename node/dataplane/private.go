@@ -178,7 +178,7 @@ func (r sitePorts) regain(c *spec.Cluster) {
 	}
 	r.mu.Unlock()
 	for k, now := range lacking {
-		if leavesPort(r.routes, c, k.app, now.port) {
+		if r.routes.leavesPort(c, k.app, now.port) {
 			continue
 		}
 		if _, err := r.open(k, now.address, now.port, false); err == nil {

@@ -308,14 +308,14 @@ func (p *Plane) Close() error {
 
 // StopAccepting closes all client addresses, and has clients leave that ask one thing after the other; see proxy.Server.StopAccepting.
 func (p *Plane) StopAccepting(match func(app string) bool) {
-	proxy.StopAcceptingFor(p.Proxy, match)
+	p.Proxy.StopAcceptingFor(match)
 	p.requests.engine.Drain()
 }
 
 // LetGo leaves the client addresses to a successor of this process; see proxy.Server.LetGo.
 func (p *Plane) LetGo() {
 	if len(*p.requests.sites.through.Load()) > 0 { // clients of port 443 are passed to the listeners of such apps
-		proxy.LetGoOf(p.Proxy, func(app string) bool { return app == "" })
+		p.Proxy.LetGoOf(func(app string) bool { return app == "" })
 		p.requests.greets.awaitSorted()
 	}
 	p.Proxy.LetGo()
@@ -323,4 +323,4 @@ func (p *Plane) LetGo() {
 }
 
 // Vacated says that this process has closed the peer port after LetGo, so that requests can be passed to its successor.
-func Vacated(p *Plane) { close(p.requests.vacated) }
+func (p *Plane) Vacated() { close(p.requests.vacated) }

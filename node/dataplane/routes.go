@@ -182,7 +182,7 @@ func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 	k := listenKey{w.App, q.Key}
 	var bound netip.AddrPort
 	var err error
-	sites := public(r.cluster.State(), w.App, q.Port) || leavesPort(r, r.cluster.State(), w.App, q.Port)
+	sites := public(r.cluster.State(), w.App, q.Port) || r.leavesPort(r.cluster.State(), w.App, q.Port)
 	if sites {
 		bound, err = sitePorts{r}.stand(k, q.Port)
 	} else {

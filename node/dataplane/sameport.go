@@ -13,12 +13,12 @@ import (
 // app's, they are told that they have it, and nothing is opened.
 
 // leavesPort reports whether a site does without a port that its workers listen on.
-func leavesPort(r *routes, c *spec.Cluster, name string, port int) bool {
+func (r *routes) leavesPort(c *spec.Cluster, name string, port int) bool {
 	app := c.Apps.Named(name)
 	switch isSite := len(app.Web.Hosts)+len(app.Web.Paths) > 0 && (app.Web.HTTP() || app.Web.TLS == spec.TLSPassthrough); {
 	case !isSite || hasPort(app.Listen, port):
 		return false
-	case spec.IsStaged(app): // production's clients must never reach it, also while production is stopped
+	case app.IsStaged(): // production's clients must never reach it, also while production is stopped
 		return true
 	}
 	listeners := r.at(port)

@@ -91,14 +91,14 @@ func leavesLoopbackFree(port int) bool {
 }
 
 // leaveAlone closes a listener, or forgets that it could not be opened.
-func leaveAlone(r *routes, k listenKey) {
+func (r *routes) leaveAlone(k listenKey) {
 	r.Proxy.Unlisten(k.app, k.key)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.opened(k)
 }
 
-func serviceHooks(r *routes) supervisor.ServiceHooks {
+func (r *routes) serviceHooks() supervisor.ServiceHooks {
 	hooks := supervisor.ServiceHooks{OnReset: r.resetCarried, Listeners: func(app string) (out []netip.AddrPort) {
 		for _, l := range r.Proxy.Listeners() {
 			if l.App == app {
@@ -116,7 +116,7 @@ func serviceHooks(r *routes) supervisor.ServiceHooks {
 }
 
 // rankWorker tells the balancer and the peers whether a worker is a last resort.
-func rankWorker(r *routes, w supervisor.Worker) {
+func (r *routes) rankWorker(w supervisor.Worker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, routed := r.ready[w.App][w.ID]; routed {
@@ -137,4 +137,4 @@ func (b base) others(w supervisor.Worker) supervisor.Others {
 }
 
 // ResetPrimaries lets an instance of an app serve again although it was replaced.
-func ResetPrimaries(p *Plane, app string) { p.o.Primaries.Reset(app) }
+func (p *Plane) ResetPrimaries(app string) { p.o.Primaries.Reset(app) }

@@ -128,7 +128,7 @@ func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
 		s.adopt(k, r)
 	}
 	s.groups.Sweep(spare)
-	adoptRests(s, all)
+	s.adoptRests(all)
 	s.minder.inherit(all)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +174,7 @@ func closeFDs(fds []int) {
 
 // adopt puts a kept worker into its slot. The slot does not run yet.
 func (s *Supervisor) adopt(k keeper.Kept, r record) {
-	sl := slotAt(s, r.Spec.App, r.Slot, r.Spec.Release)
+	sl := s.slotAt(r.Spec.App, r.Slot, r.Spec.Release)
 	p := sl.process(r.Spec, r.Number, r.Run)
 	p.Worker = Worker{ID: r.ID, App: r.Spec.App, Slot: r.Slot, Release: r.Spec.Release, Mode: r.Spec.Mode, Serves: r.Spec.Serves, Header: r.Spec.Account.Header, Checks: newChecks(r.Spec),
 		Addr: r.Addr, PID: k.PID, Adopted: true, Reports: r.Reports}
@@ -213,7 +213,7 @@ func (s *Supervisor) adopt(k keeper.Kept, r record) {
 }
 
 // slotAt returns a slot that does not run yet.
-func slotAt(s *Supervisor, app string, index int, release uint64) *slot {
+func (s *Supervisor) slotAt(app string, index int, release uint64) *slot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.slots[app] == nil {
@@ -302,7 +302,7 @@ func (s *slot) adoptProcesses() []slotAction {
 		} else if r.Ready {
 			phase, s.lastReady = workerServing, p
 		}
-		e.workers = append(e.workers, adoptedWorker{describeWorker(p, phase), r.Restarts, r.Finished, p.notes.getWaits().Replacing})
+		e.workers = append(e.workers, adoptedWorker{p.describeWorker(phase), r.Restarts, r.Finished, p.notes.getWaits().Replacing})
 	}
 	actions := s.advance(e)
 	s.latest.Store(s.processes[s.state.main.id])

@@ -40,13 +40,13 @@ func (h *health) listens() bool {
 
 // hasSharedCause reports whether all workers of the cluster fail together, given that those here do. The cause is then elsewhere, and new
 // workers would only add load. An app's only worker has nothing to be compared with.
-func hasSharedCause(p *process, app healthTally) bool {
+func (p *process) hasSharedCause(app healthTally) bool {
 	others := p.sup.o.others(p.Worker)
 	return !others.Healthy && (app.all > 1 || others.Routed)
 }
 
 // awaitRecovery keeps a worker from being replaced, and reports whether it is time to try a fresh one all the same.
-func awaitRecovery(p *process, app healthTally, now time.Time) (tryFresh bool) {
+func (p *process) awaitRecovery(app healthTally, now time.Time) (tryFresh bool) {
 	p.health.mu.Lock()
 	p.health.failed = min(p.health.failed, p.spec.Health.Fall) // so that the first worker to recover does not doom the others
 	p.health.mu.Unlock()

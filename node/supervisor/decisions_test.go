@@ -187,14 +187,14 @@ func TestOneFreshWorkerIsTriedWhenAllFailForLong(t *testing.T) {
 	failChecks(a, 9, errors.New("500"))
 	failChecks(b, 9, errors.New("500"))
 	tally := tallyHealth([]*process{a, b})["a"]
-	s.want("at first", []bool{awaitRecovery(a, tally, now), awaitRecovery(b, tally, now), a.ailing()}, "[false false false]")
-	s.want("early", awaitRecovery(a, tally, now.Add(2*time.Minute-1)), false)
+	s.want("at first", []bool{a.awaitRecovery(tally, now), b.awaitRecovery(tally, now), a.ailing()}, "[false false false]")
+	s.want("early", a.awaitRecovery(tally, now.Add(2*time.Minute-1)), false)
 	now = now.Add(2 * time.Minute)
 	s.lookAt(a, tally, 0, now)
 	s.lookAt(b, tally, 0, now)
 	s.want("queue", s.queued("a"), "[a0]")
 	a.spec.Restart.Alone = true
-	s.want("worker that runs alone", awaitRecovery(a, tally, now), false)
+	s.want("worker that runs alone", a.awaitRecovery(tally, now), false)
 	b.health.note(b.spec.Health, nil)
 	tallyHealth([]*process{a, b})
 	s.want("wait is reset by a recovery", b.health.allFail.IsZero(), true)
@@ -266,10 +266,10 @@ func TestStrandedWorkerIsRestartedOnceItsPortIsFree(t *testing.T) {
 	s, now := newStillLife(t), time.Now()
 	p, q := s.add("a"), nodeipc.Query{Key: "k", Port: 3000}
 	denial := nodeipc.Reply{Errno: -int(syscall.EADDRINUSE)}
-	noteDenial(p, nodeipc.Query{Key: "any port"}, denial)
-	noteDenial(p, nodeipc.Query{Key: "other error", Port: 80}, nodeipc.Reply{Errno: -int(syscall.EACCES)})
-	noteDenial(p, q, denial)
-	noteDenial(p, q, denial)
+	p.noteDenial(nodeipc.Query{Key: "any port"}, denial)
+	p.noteDenial(nodeipc.Query{Key: "other error", Port: 80}, nodeipc.Reply{Errno: -int(syscall.EACCES)})
+	p.noteDenial(q, denial)
+	p.noteDenial(q, denial)
 	s.want("denied", p.notes.getWaits().Denied, []nodeipc.Query{q})
 	s.r.refuse.Store(true)
 	s.reclaim(now)
@@ -283,7 +283,7 @@ func TestStrandedWorkerIsRestartedOnceItsPortIsFree(t *testing.T) {
 	p.opened.Store(1)
 	s.reclaim(now)
 	s.want("listens on another port", []any{commandsFor(p), p.stranding.IsZero()}, "[[] true]")
-	noteDenial(p, q, nodeipc.Reply{})
+	p.noteDenial(q, nodeipc.Reply{})
 	s.want("denied after a success", p.notes.getWaits().Denied, "[]")
 }
 
@@ -327,6 +327,6 @@ func TestWhatTheSupervisorSaysOfAnApp(t *testing.T) {
 	s.want("order", s.sup.Status(), []Status{a.slot.snapshot(), b.slot.snapshot(), other.slot.snapshot()})
 	setSpec(a.slot, &Spec{Release: 2, Account: Account{AppID: 5}})
 	setSpec(b.slot, &Spec{Release: 3, Account: Account{AppID: 6}})
-	s.want("app IDs", AppIDs(s.sup, "a"), "map[0:5 1:6]")
+	s.want("app IDs", s.sup.AppIDs("a"), "map[0:5 1:6]")
 	s.want("newest release", s.sup.running()["a"].Release, 3)
 }

@@ -23,7 +23,7 @@ type Server interface {
 type Embedded func(user *rights.User) (Server, error)
 
 // embed starts the worker within this process.
-func embed(p *process, s *slot) error {
+func (p *process) embed(s *slot) error {
 	server, err := p.spec.Account.Embedded(p.User)
 	if err != nil {
 		return err
@@ -38,12 +38,12 @@ func embed(p *process, s *slot) error {
 	p.Addr, p.started = l.Addr().String(), time.Now()
 	p.life.reaped = true // there is no process to send a signal to
 	s.logs.SetPolicy(p.spec.Logs)
-	s.sup.wg.Go(func() { serveEmbedded(p, s, server, l) })
+	s.sup.wg.Go(func() { p.serveEmbedded(s, server, l) })
 	return nil
 }
 
 // serveEmbedded is watch for an embedded worker.
-func serveEmbedded(p *process, s *slot, server Server, l net.Listener) {
+func (p *process) serveEmbedded(s *slot, server Server, l net.Listener) {
 	defer s.alive.track(p)()
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()

@@ -96,7 +96,7 @@ func CommandEnviron(spec Spec, node string, defaults ...string) ([]string, error
 }
 
 // ControlGroups are those of a supervisor's workers; nil where it has none.
-func ControlGroups(s *Supervisor) *cgroup.Groups { return s.groups }
+func (s *Supervisor) ControlGroups() *cgroup.Groups { return s.groups }
 
 // habits are variables that programs know from elsewhere. Those of the app's own come after them: people empty NODE_APP_INSTANCE, by which some
 // libraries choose their settings.

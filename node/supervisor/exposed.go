@@ -14,7 +14,7 @@ type PortScan struct {
 }
 
 // NewPortScan returns a scan of the supervisor's workers.
-func NewPortScan(s *Supervisor) PortScan { return PortScan{s, sync.OnceValue(procfs.ReadWildcards)} }
+func (s *Supervisor) NewPortScan() PortScan { return PortScan{s, sync.OnceValue(procfs.ReadWildcards)} }
 
 // Find returns such a port of one of the app's workers, or 0. wanted selects the ports; private marks the port in PORT.
 func (s PortScan) Find(app string, wanted func(port uint16, private bool) bool) uint16 {

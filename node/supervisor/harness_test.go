@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 		if _, err := net.Listen("tcp4", "127.0.0.1:"+os.Getenv("PORT")); err != nil {
 			os.Exit(8)
 		}
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 // on, ends in order, or crashes; all three serve nobody. So the port is watched, and the worker started again once it is free.
 
 // noteDenial remembers a TCP port that the worker was refused, until it gets it.
-func noteDenial(p *process, q nodeipc.Query, reply nodeipc.Reply) {
+func (p *process) noteDenial(q nodeipc.Query, reply nodeipc.Reply) {
 	denied := reply.Errno == -int(syscall.EADDRINUSE)
 	same := func(other nodeipc.Query) bool { return other.Key == q.Key }
 	if q.UDP() || q.Port <= 0 || denied == slices.ContainsFunc(p.notes.getWaits().Denied, same) {

@@ -148,12 +148,12 @@ func (m *minder) lookAt(p *process, app healthTally, before time.Duration, now t
 	}
 	ill := p.illness()
 	lastResort := ill != "" && app.well == 0 && p.health.listens()
-	shared := lastResort && hasSharedCause(p, app)
+	shared := lastResort && p.hasSharedCause(app)
 	p.health.blamed++
 	if ill == "" || shared {
 		p.health.blamed = 0
 	}
-	if shared && awaitRecovery(p, app, now) || p.health.blamed >= blameLooks && p.ailing() {
+	if shared && p.awaitRecovery(app, now) || p.health.blamed >= blameLooks && p.ailing() {
 		m.again(p, renewal{worker: p.ID, reason: ill}, now)
 	}
 	// One that never listened keeps no client waiting: it may compute for as long as it likes, unless its app says otherwise.

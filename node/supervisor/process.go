@@ -203,7 +203,7 @@ func (p *process) launch(s *slot, path string) (err error) {
 		return err
 	}
 	if p.spec.Account.Embedded != nil {
-		return embed(p, s)
+		return p.embed(s)
 	}
 	b := &baggage{}
 	defer func() {

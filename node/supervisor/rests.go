@@ -26,7 +26,7 @@ type resting struct {
 	Status Status `json:"status"`
 }
 
-func restOf(s *Supervisor, app string, index int) rest {
+func (s *Supervisor) restOf(app string, index int) rest {
 	return rest{keeper: s.o.Keeper, name: keptRests + app + "/" + strconv.Itoa(index)}
 }
 
@@ -51,7 +51,7 @@ func (r *rest) end() {
 }
 
 // adoptRests fills the slots that had no process.
-func adoptRests(s *Supervisor, all []keeper.Kept) {
+func (s *Supervisor) adoptRests(all []keeper.Kept) {
 	for _, k := range all {
 		if !strings.HasPrefix(k.Name, keptRests) {
 			continue
@@ -61,7 +61,7 @@ func adoptRests(s *Supervisor, all []keeper.Kept) {
 			_ = s.o.Keeper.Drop(k.Name) // another release may have written it
 			continue
 		}
-		sl := slotAt(s, r.Spec.App, r.Status.Slot, r.Spec.Release)
+		sl := s.slotAt(r.Spec.App, r.Status.Slot, r.Spec.Release)
 		sl.state, sl.rest.noted = slotState{phase: phaseInactive, spec: &r.Spec, status: r.Status}, true
 		sl.storeStatus()
 		setSpec(sl, &r.Spec)

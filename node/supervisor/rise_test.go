@@ -173,7 +173,7 @@ func TestWorkerThatCouldNotBegin(t *testing.T) {
 	b.start(s, StartFirst)
 	st := b.until("started", func(s Status) bool { return s.PID > 0 })
 	send(t, st.PID, syscall.SIGSTOP)
-	<-time.After(Quiet + time.Second)
+	time.Sleep(Quiet + time.Second)
 	if s := b.sup.Status()[0]; s.State != StateStarting {
 		t.Errorf("it has not begun and is %s", s.State)
 	}

@@ -45,7 +45,7 @@ func newSlot(sup *Supervisor, app string, index int, release uint64) *slot {
 	s := &slot{sup: sup, app: app, index: index, log: sup.log.With("worker", app+"/"+strconv.Itoa(index)),
 		// The slot reads events and exits until all its processes have ended.
 		cmds: make(chan slotEvent, 8), events: make(chan slotEvent), exits: make(chan *process), ended: make(chan struct{}),
-		logs: sup.book.Slot(app, index, sup.book.Policy(app)), rest: restOf(sup, app, index), processes: make(map[string]*process)}
+		logs: sup.book.Slot(app, index, sup.book.Policy(app)), rest: sup.restOf(app, index), processes: make(map[string]*process)}
 	s.state.status = Status{App: app, Slot: index, State: StateStarting, Release: release}
 	s.storeStatus()
 	return s

@@ -34,10 +34,10 @@ func (a spawnAction) perform(s *slot) slotEvent {
 	if !a.successor {
 		s.latest.Store(p)
 	}
-	return spawnedEvent{describeWorker(p, workerStarting)}
+	return spawnedEvent{p.describeWorker(workerStarting)}
 }
 
-func describeWorker(p *process, phase workerPhase) workerState {
+func (p *process) describeWorker(phase workerPhase) workerState {
 	return workerState{phase: phase, id: p.ID, pid: p.PID, spec: &p.spec, startedAt: p.started}
 }
 

@@ -361,7 +361,7 @@ func (s *Supervisor) Releases(app string) (out []uint64) {
 }
 
 // AppIDs returns the Account.AppID of each slot of an app that has begun.
-func AppIDs(s *Supervisor, app string) map[int]uint64 {
+func (s *Supervisor) AppIDs(app string) map[int]uint64 {
 	ids := make(map[int]uint64)
 	for _, sl := range s.slotsOf(app) {
 		if spec := sl.runs.Load(); spec != nil {

@@ -321,7 +321,7 @@ func (h handler) Listen(q nodeipc.Query) nodeipc.Reply {
 		h.p.caught()
 	}
 	reply := h.p.place.router.Listen(h.p.Worker, q)
-	noteDenial(h.p, q, reply)
+	h.p.noteDenial(q, reply)
 	if reply.Errno == 0 {
 		h.p.note(func(r *record) { r.Listens = append(r.Listens, q) })
 	}

@@ -3,7 +3,6 @@ package workers
 import (
 	"encoding/json"
 
-	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/store/spec"
 )
@@ -47,7 +46,7 @@ func (f formerRun) hasRun(app spec.App) bool {
 // RunsDeleted reports whether a slot still belongs to a deleted app of the same name. A server that was cut off never sees the
 // configuration without the app, and the release numbers of the two may be equal.
 func (w *Workers) RunsDeleted(app spec.App) bool {
-	for _, id := range supervisor.AppIDs(w.plane.Supervisor, app.Name) {
+	for _, id := range w.plane.Supervisor.AppIDs(app.Name) {
 		if id == 0 {
 			id = w.former.ids[app.Name]
 		}

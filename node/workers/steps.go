@@ -68,9 +68,9 @@ func (r *stepRunner) turnOf(app spec.App, node string, slot int, slots []supervi
 		}
 		r.started[id] = stepID{app.Created, app.Release}
 		return stepStarts
-	case !spec.StepIsDue(app, node):
+	case !app.StepIsDue(node):
 		return stepSleeps
-	case spec.MayClaimStep(app, node) && !slices.ContainsFunc(slots, supervisor.Status.Runs):
+	case app.MayClaimStep(node) && !slices.ContainsFunc(slots, supervisor.Status.Runs):
 		select {
 		case r.claims <- fsm.Claim{App: app.Name, Created: app.Created, Release: app.Release, Node: node, Token: r.token}:
 		default: // each proposal ends with another round, which asks again
@@ -94,7 +94,7 @@ func (w *Workers) keepClaims(ctx context.Context) {
 	for {
 		select {
 		case claim := <-w.steps.claims:
-			if !spec.MayClaimStep(w.cluster.State().Apps.Named(claim.App), claim.Node) {
+			if !w.cluster.State().Apps.Named(claim.App).MayClaimStep(claim.Node) {
 				continue // it was asked for twice
 			}
 			if _, err := w.cluster.Propose(ctx, fsm.Command{Claim: &claim}); err != nil {

@@ -70,7 +70,7 @@ func (c *Claim) validate() error {
 
 func claim(next *spec.Cluster, c *Claim) (*spec.App, error) {
 	app := next.Apps.Named(c.App)
-	if app.Created != c.Created || app.Release != c.Release || !spec.MayClaimStep(app, c.Node) {
+	if app.Created != c.Created || app.Release != c.Release || !app.MayClaimStep(c.Node) {
 		return nil, fmt.Errorf("step %s: %w", c.App, ErrConflict)
 	}
 	app.Step.Runs = append(slices.Clone(app.Step.Runs), spec.StepRun{Node: c.Node, Token: c.Token})

@@ -25,13 +25,13 @@ func answers[T any](t *testing.T, ask func(App) T, cases map[string]T) {
 }
 
 func TestTiers(t *testing.T) {
-	answers(t, TierOf, map[string]Tier{
+	answers(t, App.Tier, map[string]Tier{
 		"": TierFront, "'listen':[':80']": TierFront, "'listen':['localhost:80']": TierInternal, "'learned':['[::1]:80']": TierInternal,
 		"'listen':[':5432']": TierData, "'listen':[':5432'],'web':{'paths':['/']}": TierFront, "'listen':[':5432/udp']": TierFront,
 		"'listen':[':1'],'service':{'connect':'h:1'}": TierData, "'listen':[':1'],'service':{'serves':'redis-primary'}": TierData,
 		"'listen':[':1'],'service':{'serves':'x'}": TierFront, "'listen':['[::1]:1'],'service':{'serves':'x'}": TierData,
 	})
-	answers(t, IsService, map[string]bool{"'listen':['[::1]:1']": true, "'learned':['[::1]:1']": false, "'listen':[':1']": false})
+	answers(t, App.IsService, map[string]bool{"'listen':['[::1]:1']": true, "'learned':['[::1]:1']": false, "'listen':[':1']": false})
 	answers(t, App.LocalService, map[string]bool{
 		"'listen':['[::1]:6379','[::1]:1']": true, "'listen':['[::1]:6379',':1']": false, "'listen':['[::1]:1']": false,
 	})
@@ -57,7 +57,7 @@ func TestReplacingWorkers(t *testing.T) {
 
 func TestWhenAStepIsDue(t *testing.T) {
 	const busy, ended = "'step':{'state':'running','runs':[{'node':'b'}]}", "'step':{'state':'running','runs':[{'node':'b','ended':true}]}"
-	answers(t, func(a App) [2]bool { return [2]bool{StepIsDue(a, "a"), MayClaimStep(a, "a")} }, map[string][2]bool{
+	answers(t, func(a App) [2]bool { return [2]bool{a.StepIsDue("a"), a.MayClaimStep("a")} }, map[string][2]bool{
 		busy: {true, false}, ended: {true, true}, ended + ",'placement':{'total':1}": {}, ended + ",'placement':{'total':2}": {true, true},
 		"'step':{'state':'done','runs':[{'node':'b'}]}": {true, true}, "'step':{'state':'done','runs':[{'node':'a'}]}": {},
 		"'step':{'state':'done'},'placement':{'total':1}": {}, "'step':{'state':'failed'}": {}, "'step':{'state':'skipped'}": {},
@@ -212,9 +212,9 @@ func TestNamesThatOnlyBeginAlike(t *testing.T) {
 
 func TestPasswordOfAFileServerBecomesSecret(t *testing.T) {
 	plain := App{Env: map[string]string{BasicAuthPassword: "p"}}
-	got := MovePasswordToSecrets(plain)
+	got := plain.MovePasswordToSecrets()
 	equal(t, "env, secret, original", []string{got.Env[BasicAuthPassword], got.Secrets()[BasicAuthPassword], plain.Env[BasicAuthPassword]},
 		[]string{"", "p", "p"})
 	got.Env[BasicAuthPassword] = "other"
-	equal(t, "the secret wins", MovePasswordToSecrets(got).Variable(BasicAuthPassword), "p")
+	equal(t, "the secret wins", got.MovePasswordToSecrets().Variable(BasicAuthPassword), "p")
 }

@@ -153,15 +153,15 @@ func TestOverrideTakesOnlyItsSetting(t *testing.T) {
 	} {
 		for _, pair := range [][2]App{{{}, fullApp(1)}, {fullApp(1), {}}} {
 			var got []string
-			for _, d := range Diff(pair[0], WithSetting(pair[0], key, pair[1])) {
+			for _, d := range Diff(pair[0], pair[0].WithSetting(key, pair[1])) {
 				got = append(got, d.Key)
 			}
 			equal(t, key, strings.Join(got, " "), want)
 		}
 	}
-	equal(t, "a new value", WithSetting(fullApp(1), "env.k", fullApp(2)).Env["k"], "xx")
-	a := WithOverride(WithOverride(WithOverride(InStage(InStage(App{}, "qa"), "qb"), "a", true), "b", true), "a", true)
-	equal(t, "without one", Overrides(WithOverride(a, "b", false)), []string{"a"})
+	equal(t, "a new value", fullApp(1).WithSetting("env.k", fullApp(2)).Env["k"], "xx")
+	a := App{}.InStage("qa").InStage("qb").WithOverride("a", true).WithOverride("b", true).WithOverride("a", true)
+	equal(t, "without one", a.WithOverride("b", false).Overrides(), []string{"a"})
 	equal(t, "marks", a.Process.Typed, []string{"stage=qa", "override=b", "override=a"})
-	equal(t, "no stage", IsStaged(InStage(App{}, "")), false)
+	equal(t, "no stage", App{}.InStage("").IsStaged(), false)
 }

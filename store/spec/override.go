@@ -21,7 +21,7 @@ const (
 )
 
 // Overrides returns the keys of the app's overrides.
-func Overrides(a App) (keys []string) {
+func (a App) Overrides() (keys []string) {
 	for _, word := range a.Process.Typed {
 		if key, ok := strings.CutPrefix(word, overridePrefix); ok {
 			keys = append(keys, key)
@@ -31,7 +31,7 @@ func Overrides(a App) (keys []string) {
 }
 
 // WithOverride returns the app with a key marked as an override, or without that mark.
-func WithOverride(a App, key string, on bool) App {
+func (a App) WithOverride(key string, on bool) App {
 	a.Process.Typed = slices.DeleteFunc(slices.Clone(a.Process.Typed), func(word string) bool { return word == overridePrefix+key })
 	if on {
 		a.Process.Typed = append(a.Process.Typed, overridePrefix+key)
@@ -40,7 +40,7 @@ func WithOverride(a App, key string, on bool) App {
 }
 
 // WithSetting returns the app with one setting, named as an override, as another version has it.
-func WithSetting(a App, key string, from App) App {
+func (a App) WithSetting(key string, from App) App {
 	a = a.Clone()
 	switch key {
 	case HostsOverride:

@@ -48,13 +48,13 @@ func (c *Cluster) AppsOf(project string) (apps []App) {
 const stagePrefix = "stage="
 
 // IsStaged reports whether an app is a copy that was deployed to a stage.
-func IsStaged(a App) bool {
+func (a App) IsStaged() bool {
 	return slices.ContainsFunc(a.Process.Typed, func(word string) bool { return strings.HasPrefix(word, stagePrefix) })
 }
 
 // InStage returns the app marked as a copy for a stage, unless that is empty.
-func InStage(a App, stage string) App {
-	if stage != "" && !IsStaged(a) {
+func (a App) InStage(stage string) App {
+	if stage != "" && !a.IsStaged() {
 		a.Process.Typed = append(slices.Clone(a.Process.Typed), stagePrefix+stage)
 	}
 	return a

@@ -2,7 +2,7 @@ package spec
 
 // MovePasswordToSecrets returns app with the password of a file server among its secret variables. PM2's files have it in env,
 // which is stored in clear text.
-func MovePasswordToSecrets(app App) App {
+func (app App) MovePasswordToSecrets() App {
 	password := app.Env[BasicAuthPassword]
 	if _, isSecret := app.Process.SecretEnv[BasicAuthPassword]; isSecret || password == "" {
 		return app

@@ -42,7 +42,7 @@ func (s Step) OpenRun() (StepRun, bool) {
 
 // StepIsDue reports whether a server still has to run the app's step. A step of every server is also due on one that missed the
 // deployment, because it may prepare that server's own disk.
-func StepIsDue(a App, node string) bool {
+func (a App) StepIsDue(node string) bool {
 	if _, ran := a.Step.RunOn(node); ran || len(a.Step.Runs) >= MaxTurns {
 		return false
 	}
@@ -53,9 +53,9 @@ func StepIsDue(a App, node string) bool {
 }
 
 // MayClaimStep reports whether a server may begin its run now. During the deployment one server runs at a time.
-func MayClaimStep(a App, node string) bool {
+func (a App) MayClaimStep(node string) bool {
 	_, busy := a.Step.OpenRun()
-	return StepIsDue(a, node) && (!busy || a.Step.State == Done)
+	return a.StepIsDue(node) && (!busy || a.Step.State == Done)
 }
 
 // LooksLikeStep reports whether the app's settings are those of a program that is started once and serves no clients.

@@ -15,8 +15,8 @@ const (
 	TierData                 // TierData has databases: apps with serves, connect, or the port of a well-known service.
 )
 
-// TierOf returns an app's tier.
-func TierOf(a App) Tier {
+// Tier returns an app's tier.
+func (a App) Tier() Tier {
 	all := slices.Concat(a.Listen, a.Learned)
 	switch {
 	case len(a.Web.Hosts)+len(a.Web.Paths) > 0 || len(all) == 0:
@@ -32,7 +32,7 @@ func TierOf(a App) Tier {
 }
 
 // IsService reports whether other apps reach the app at a configured address, on whichever server it runs.
-func IsService(a App) bool { return len(a.Listen) > 0 && TierOf(a) != TierFront }
+func (a App) IsService() bool { return len(a.Listen) > 0 && a.Tier() != TierFront }
 
 func hasServicePort(addr string) bool {
 	_, port, _ := net.SplitHostPort(addr)

@@ -17,14 +17,14 @@ type Wave struct {
 }
 
 // ChangesOneByOne reports whether an app needs all other workers while one is replaced.
-func ChangesOneByOne(a App) bool {
+func (a App) ChangesOneByOne() bool {
 	return a.Alone() || a.Order == OrderRestart || !a.Service.IsZero()
 }
 
 // WaveSize is how many of so many workers may be replaced at a time, at least one.
 func (a App) WaveSize(workers int) int {
 	switch {
-	case ChangesOneByOne(a):
+	case a.ChangesOneByOne():
 		return 1
 	case a.Wave.Workers > 0:
 		return max(min(a.Wave.Workers, workers), 1)

@@ -145,7 +145,7 @@ func TestIdleStreamsAreKeptForRequests(t *testing.T) {
 		if w.takesOneOf(reservedStreams) || !w.takesOneOf(reservedStreams+1) {
 			t.Error("the reserve has another size")
 		}
-		<-time.After(reserveTime)
+		time.Sleep(reserveTime)
 		if !w.takesOneOf(1) {
 			t.Error("the reserve does not end")
 		}

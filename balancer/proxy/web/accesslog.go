@@ -67,7 +67,7 @@ func (w *origin) open(b []byte, r *http1.Request) []byte {
 
 // log counts the exchange, which ends now, and writes its line.
 func (x *exchange) log() {
-	countExchange(x)
+	x.countExchange()
 	k := &x.record
 	if len(k.line) == 0 {
 		return
@@ -148,7 +148,7 @@ func appendSeconds(b []byte, d time.Duration) []byte {
 
 // note writes the line of a request that was answered here.
 func (c *client) note(r *http1.Request, m *routing, why *http1.Refusal) {
-	cause := countRefusal(c, m.site, why)
+	cause := c.countRefusal(m.site, why)
 	if m.site == nil || m.site.Log == nil || c.arrival.Peer != "" {
 		return
 	}

@@ -45,8 +45,8 @@ func TestExchangeIsCountedByPhase(t *testing.T) {
 	} {
 		x := endedExchange()
 		c.change(x)
-		countExchange(x)
-		countExchange(x)
+		x.countExchange()
+		x.countExchange()
 		got := x.site.inner.counter.Totals()
 		var classes [6]uint64
 		classes[c.class] = 1

@@ -72,7 +72,7 @@ func (c *Canary) cookieValue(s *shard, key []byte, side balancer.Side) string {
 }
 
 // putOffFile reports whether a request is meant for another release than that of this server's files.
-func putOffFile(x *exchange, file Presence, path []byte) bool {
+func (x *exchange) putOffFile(file Presence, path []byte) bool {
 	v := x.about.sticky.canary
 	if v == nil || v.path != nil || file == MaybeAsset || isChallenge(path) ||
 		v.side == balancer.AnySide || v.side == v.sideOf(x.c.s.e.o.Node) {
@@ -83,7 +83,7 @@ func putOffFile(x *exchange, file Presence, path []byte) bool {
 }
 
 // resumeFile serves the file that was put off if no peer was picked, and reports whether there is one. The worker may not serve files.
-func resumeFile(x *exchange) bool {
+func (x *exchange) resumeFile() bool {
 	v := x.about.sticky.canary
 	if v.file == Absent || x.claimed && x.r.Target.Kind == balancer.KindPeer {
 		return false
@@ -91,7 +91,7 @@ func resumeFile(x *exchange) bool {
 	file := v.file
 	v.file = Absent
 	x.release(balancer.DoneInfo{Now: time.Now()})
-	start(x, file, v.path)
+	x.start(file, v.path)
 	return true
 }
 

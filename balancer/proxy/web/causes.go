@@ -75,7 +75,7 @@ func causeOf(status int, text string) string {
 }
 
 // countRefusal counts a response for which no worker was asked, and returns its cause if it is an error. site may be nil.
-func countRefusal(c *client, site *Site, why *http1.Refusal) (cause string) {
+func (c *client) countRefusal(site *Site, why *http1.Refusal) (cause string) {
 	counter := c.s.e.o.Unrouted
 	if site != nil {
 		counter = site.inner.counter
@@ -93,7 +93,7 @@ func countRefusal(c *client, site *Site, why *http1.Refusal) (cause string) {
 
 // countExchange counts the request of an exchange that has ended, once, on the server that has its client. A response that streams counts
 // with the time until it began, unless the client has held it up.
-func countExchange(x *exchange) {
+func (x *exchange) countExchange() {
 	k, counter := &x.record, x.site.inner.counter
 	if k.cause == "" && k.status >= 400 && (x.site.inner.static || x.up != nil && x.up.t.Kind == kindFiles) {
 		k.cause = causeFile
@@ -127,7 +127,7 @@ func countExchange(x *exchange) {
 		counter.CountRefused(status)
 	} else {
 		counter.Count(status, max(given-k.begun, 0), answered-given-upload, upload+download)
-		countOverdue(x, answered+download)
+		x.countOverdue(answered + download)
 	}
 	if k.cause != "" {
 		counter.CountCause(k.cause)
@@ -136,7 +136,7 @@ func countExchange(x *exchange) {
 
 // cutOff resets the client of a response that the worker has broken, so that it does not take it for complete. Only a short one counts as
 // failed: streams that have lasted are also cut by deploys.
-func cutOff(x *exchange) {
+func (x *exchange) cutOff() {
 	if x.c.s.now()-x.record.begun < stats.OverdueTime {
 		x.record.cause = causeBadResponse
 	}
@@ -144,7 +144,7 @@ func cutOff(x *exchange) {
 }
 
 // countOverdue counts a request once, if it has taken too long at that time.
-func countOverdue(x *exchange, now time.Duration) {
+func (x *exchange) countOverdue(now time.Duration) {
 	if k := &x.record; now-k.begun > stats.OverdueTime && !k.overdue && x.site.inner.counter != nil && x.c.arrival.Peer == "" {
 		k.overdue = true
 		x.site.inner.counter.CountOverdue()

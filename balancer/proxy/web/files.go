@@ -47,7 +47,7 @@ func (x *exchange) connectToFiles() bool {
 }
 
 // recheckAssets takes a request that has waited away from the workers if a deploy or rollback has made its file an asset meanwhile.
-func recheckAssets(x *exchange) bool {
+func (x *exchange) recheckAssets() bool {
 	_, target, _ := bytes.Cut(x.head, []byte(" "))
 	end := bytes.IndexAny(target, "? ")
 	if end < 0 || x.site.Files.Look(target[:end]) != MaybeAsset {

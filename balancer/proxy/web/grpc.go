@@ -174,7 +174,7 @@ func isCall(r *http1.Request) bool {
 }
 
 // noAnswer explains a missing answer. The usual cause with gRPC is an app that names the wrong protocol.
-func noAnswer(x *exchange, up *upstream, why string) *http1.Refusal {
+func (x *exchange) noAnswer(up *upstream, why string) *http1.Refusal {
 	if stream, ok := up.sock.(*http2.Stream); ok && stream.WrongProtocol() {
 		why = "the worker does not speak HTTP/2 without TLS; an app with HTTP/1.1 needs protocol: http"
 	} else if x.request.grpc && !x.hasGRPCWorkers() {

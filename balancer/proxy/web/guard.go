@@ -184,7 +184,7 @@ func (g *Guard) prove(x *exchange, file Presence, path []byte) {
 				return
 			}
 			if right {
-				start(x, file, path)
+				x.start(file, path)
 			} else {
 				x.fail(&http1.Refusal{Status: 401, Why: wrongPassword})
 			}

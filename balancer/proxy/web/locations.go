@@ -62,7 +62,7 @@ type locator struct {
 }
 
 // locate replaces the site of a request with the location that serves it.
-func locate(c *client, r *http1.Request, m *routing) {
+func (c *client) locate(r *http1.Request, m *routing) {
 	site := m.site
 	if m.site = site.part(m.path); !site.inner.mixed {
 		return

@@ -36,7 +36,7 @@ func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
 	}
 	if c.arrival.Peer == "" { // a peer has applied the locations to the requests that it forwards
 		if m.site.divided() {
-			locate(c, r, &m)
+			c.locate(r, &m)
 		}
 		if why = c.admitted(r, &m); why != nil || m.reply != nil {
 			return m, why

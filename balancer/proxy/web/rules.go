@@ -291,7 +291,7 @@ func (r *Rules) changes(status int) *Changes {
 }
 
 // relocated puts back into the Location of an answer what the worker has not seen of the path: one that knows of it, by X-Forwarded-Prefix, names it itself.
-func relocated(x *exchange, a *http1.Answer) {
+func (x *exchange) relocated(a *http1.Answer) {
 	prefix := strings.TrimSuffix(x.about.rules.Strip, "/")
 	for i, f := range a.Fields {
 		if prefix == "" || !http1.Is(f.Name, "location") {

@@ -185,7 +185,7 @@ func existing(ctx context.Context, client *api.Client, apps []spec.App) (map[str
 			continue
 		}
 		if _, sealed := old.Process.SecretEnv[spec.BasicAuthPassword]; sealed { // the node has moved it, which is no change
-			app = spec.MovePasswordToSecrets(app)
+			app = app.MovePasswordToSecrets()
 			apps[i] = app
 		}
 		for _, value := range old.Env {

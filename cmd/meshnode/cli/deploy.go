@@ -119,12 +119,12 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
 			if !needsNoPin[app.Name] {
 				c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
-					slices.Contains(spec.Overrides(now), spec.PinnedOverride))
+					slices.Contains(now.Overrides(), spec.PinnedOverride))
 			}
 			sayUnshared(c, old, now)
 			warnOfReplaced(c, old, now)
 			guardSecrets(c, old, now)
-			if req.Apps = append(req.Apps, spec.InStage(now, stage)); stage != "" {
+			if req.Apps = append(req.Apps, now.InStage(stage)); stage != "" {
 				warnOfSameValues(ctx, c, client, now, stage)
 			}
 		}

@@ -156,7 +156,7 @@ func specTable(a spec.App, s api.AppStatus) string {
 	}
 	row("release", release)
 	for _, r := range [][2]string{{"project", s.Project}, {"site", strings.Join(s.URLs, " ")}, {"step", s.Step},
-		{"set by flags", strings.Join(spec.Overrides(a), ", ")}} {
+		{"set by flags", strings.Join(a.Overrides(), ", ")}} {
 		if r[1] != "" {
 			row(r[0], r[1])
 		}

@@ -203,7 +203,7 @@ func warnOfMissingVariables(c *console, apps []spec.App, have map[string]spec.Ap
 			continue
 		}
 		deployed++
-		for _, key := range spec.Overrides(app) {
+		for _, key := range app.Overrides() {
 			if name, isVariable := strings.CutPrefix(key, spec.VariableOverride); isVariable {
 				counts[name]++
 			}

@@ -156,7 +156,7 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 		return &usageError{err: err}
 	}
 	app.Name, app.Process.Typed = name, nil // these flags apply beside a file
-	if spec.IsStaged(old) {                 // also where -name finds it
+	if old.IsStaged() {                     // also where -name finds it
 		app.Process.Typed = old.Process.Typed
 	}
 	p.Apps = []spec.App{app}

@@ -69,7 +69,7 @@ func (f *changeFlags) propose(ctx context.Context, c *console, client *api.Clien
 		for api.CodeOf(err) == api.CodeConflict && rebase(ctx, client, part, ch.before) {
 			d, err = api.Ask(ctx, client, api.OpDeploy, req)
 		}
-		if isOutdated(err) && i == 0 && !hasStep(all, ch.before) && (req.Project == "" || len(all) == 1 && !spec.IsStaged(all[0])) {
+		if isOutdated(err) && i == 0 && !hasStep(all, ch.before) && (req.Project == "" || len(all) == 1 && !all[0].IsStaged()) {
 			return f.run(ctx, c, client, namesOf(all), ch)
 		} else if err != nil {
 			r.refuseAll(ctx, namesOf(part), err)

@@ -24,7 +24,7 @@ func (f *deployFlags) stageApps(ctx context.Context, c *console, client *api.Cli
 	keys := make(map[string][]string)
 	for i, app := range apps {
 		original := originals[app.Name]
-		if spec.IsStaged(original) { // the file itself has put the stage into the name
+		if original.IsStaged() { // the file itself has put the stage into the name
 			original = spec.App{}
 		}
 		if apps[i], err = appfile.Staged(app, original, stage); err != nil {

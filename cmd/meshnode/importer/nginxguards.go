@@ -12,7 +12,7 @@ import (
 const closers = "(closers)"
 
 // verifyClients reads which certificates clients must have.
-func verifyClients(v *server, s scope, r *rules) {
+func (v *server) verifyClients(s scope, r *rules) {
 	verify := s.last("ssl_verify_client")
 	if !v.clients.https || verify.name == "" || verify.arg(0) == "off" {
 		return
@@ -52,7 +52,7 @@ func verifyClients(v *server, s scope, r *rules) {
 }
 
 // trustProxies reads which proxies may name the client's address.
-func trustProxies(v *server, s scope, r *rules) {
+func (v *server) trustProxies(s scope, r *rules) {
 	var trusted []string
 	for _, d := range s.said["set_real_ip_from"] {
 		if _, ok := networkOf(d.arg(0)); ok {
@@ -71,7 +71,7 @@ func trustProxies(v *server, s scope, r *rules) {
 }
 
 // limitConnections reads limit_conn. An app has one such limit, for each client address and for all of its paths.
-func limitConnections(v *server, s scope, r *rules) {
+func (v *server) limitConnections(s scope, r *rules) {
 	found := false
 	for _, d := range slices.Backward(s.said["limit_conn"]) {
 		n, err := strconv.Atoi(d.last())
@@ -88,7 +88,7 @@ func limitConnections(v *server, s scope, r *rules) {
 }
 
 // keepGuards applies the access rules of a location that was left out to the app that gets its requests now.
-func keepGuards(v *server, l location, s, around scope) {
+func (v *server) keepGuards(l location, s, around scope) {
 	var guards rules
 	if v.guards(s, &guards); guards.guarded() {
 		v.add(l, nil, v.rules(s), around)
@@ -96,12 +96,12 @@ func keepGuards(v *server, l location, s, around scope) {
 }
 
 // skipLocation passes over a location that the cluster answers itself, but keeps the access rules that stand in it.
-func skipLocation(v *server, l location, around scope) {
+func (v *server) skipLocation(l location, around scope) {
 	if holds(l.from.block, "proxy_pass") && strings.Contains(l.path, "acme-challenge") {
 		v.notes.know(l.from, "the cluster answers its own challenges; other requests here follow the paths and rules around it")
 	}
 	if holds(l.from.block, append(strings.Fields(closing), "deny", "auth_basic_user_file")...) {
-		keepGuards(v, l, around.with(l.from.block), around)
+		v.keepGuards(l, around.with(l.from.block), around)
 	}
 }
 

@@ -38,7 +38,7 @@ func (v *server) locations(block []directive, s scope) {
 		}
 		for _, l := range v.begins(d) {
 			if v.ours(l) {
-				skipLocation(v, l, s)
+				v.skipLocation(l, s)
 				continue
 			}
 			rooted = rooted || l.path == "/" && l.part == "" && l.names == ""
@@ -158,7 +158,7 @@ func (v *server) location(l location, s, around scope) {
 	}
 	returns := slices.ContainsFunc(l.from.block, func(c directive) bool { return c.name == "return" }) // before access is checked
 	if len(v.routes)+len(v.spots) == before && !returns {
-		keepGuards(v, l, s, around)
+		v.keepGuards(l, s, around)
 	}
 	if l.part == whyRegexp && (l.names != "" || l.path != "/") && !v.rules(s).sameGuards(v.rules(around)) {
 		v.notes.know(l.from, "its access rules now hold for %s, which is more than this expression matched", cmp.Or(l.names, l.path))
@@ -171,7 +171,7 @@ func (v *server) nestedLocations(l location, s scope) {
 		if c.name == "location" {
 			for _, inner := range v.begins(c) {
 				if v.ours(inner) {
-					skipLocation(v, inner, s)
+					v.skipLocation(inner, s)
 				} else {
 					v.location(inner, s.with(c.block), s)
 				}

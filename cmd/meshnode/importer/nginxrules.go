@@ -297,10 +297,10 @@ func (v *server) whole(s scope, r *rules) {
 	if s.last("gzip").arg(0) == "on" {
 		add("compress", "true")
 	}
-	trustProxies(v, s, r)
+	v.trustProxies(s, r)
 	if v.clients.proxied {
 		add("proxy_protocol", "true")
 	}
-	verifyClients(v, s, r)
-	limitConnections(v, s, r)
+	v.verifyClients(s, r)
+	v.limitConnections(s, r)
 }

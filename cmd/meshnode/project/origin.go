@@ -80,7 +80,7 @@ func DeployedFrom(ctx context.Context, client *api.Client, names []string, origi
 	origins := make(map[string]string) // by bundle, because each question goes to all servers
 	for _, name := range names {
 		app := apps[name]
-		if app.Bundle.IsZero() || spec.IsStaged(app) || script != "" && !slices.ContainsFunc(app.Command, isScript) {
+		if app.Bundle.IsZero() || app.IsStaged() || script != "" && !slices.ContainsFunc(app.Command, isScript) {
 			continue
 		}
 		if origins[app.Bundle.Name] == "" {

@@ -96,7 +96,7 @@ exec keepalived --dont-fork --vrrp --log-console --no-syslog -f /run/keepalived.
 			doubled++
 		}
 		f.Repair(victim)
-		<-time.After(5 * time.Second) // VRRP settles within its master down interval
+		time.Sleep(5 * time.Second) // VRRP settles within its master down interval
 	}
 	t.Logf("keepalived, %s: %s; two owners in %d", f.Name, timesText(times), doubled)
 }
@@ -120,14 +120,14 @@ func TestAddressNeverHasTwoOwners(t *testing.T) {
 			owner.SignalAll(syscall.SIGSTOP)
 		}
 		// A DHCP client renews a lease like this. In the last second of the floating address it delays the removal.
-		<-time.After(time.Second + rand.N(time.Second))
+		time.Sleep(time.Second + rand.N(time.Second))
 		owner.Shell("ip addr change %s/24 dev eth0 valid_lft 3600 preferred_lft 3600", owner.IP)
 		if at := s.Answered(ip); stopped {
 			times = append(times, at.Sub(begun))
 		}
-		<-time.After(time.Until(begun.Add(4 * time.Second)))
+		time.Sleep(time.Until(begun.Add(4 * time.Second)))
 		owner.SignalAll(syscall.SIGCONT)
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		repair()
 		if moved := s.Owner(ip) != owner; moved != stopped {
 			t.Errorf("fault %d: separated %v, stopped %v, moved %v", i, separated, stopped, moved)
@@ -153,7 +153,7 @@ func TestAddressAfterASplitNetwork(t *testing.T) {
 			away = s.Others(away)[0]
 		}
 		away.Detach()
-		<-time.After(3500 * time.Millisecond)
+		time.Sleep(3500 * time.Millisecond)
 		if s.Answered(ip); !away.HasIP(ip) {
 			t.Fatal("the detached server does not have the address: there is no conflict to resolve")
 		}
@@ -161,7 +161,7 @@ func TestAddressAfterASplitNetwork(t *testing.T) {
 		suite.WaitRandomTime()
 		repaired := time.Now()
 		away.Attach()
-		<-time.After(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		var took time.Duration
 		for _, sample := range stop() {
 			if len(sample.Owners) != 1 {
@@ -189,7 +189,7 @@ func TestAddressStays(t *testing.T) {
 			func() { owner.Must("upgrade", lab.Binary(t)) },
 		} {
 			event()
-			<-time.After(4 * time.Second) // longer than a failover
+			time.Sleep(4 * time.Second) // longer than a failover
 		}
 		want := []string{owner.Shell("cat /sys/class/net/eth0/address")}
 		for _, sample := range stop() {
@@ -218,7 +218,7 @@ func TestAddressPlannedMove(t *testing.T) {
 		var running sync.WaitGroup
 		times, errs := make([]time.Duration, connections), make([]error, connections)
 		for i, begun := 0, time.Now(); i < connections; i++ {
-			<-time.After(time.Until(begun.Add(time.Duration(i) * 2 * time.Millisecond)))
+			time.Sleep(time.Until(begun.Add(time.Duration(i) * 2 * time.Millisecond)))
 			if i == connections/4 {
 				owner.Signal(syscall.SIGTERM)
 			}
@@ -277,7 +277,7 @@ SYSTEMD_LOG_TARGET=console exec %s`, owner.IP, program))
 			stop, begun := s.Observer.Observe(ip), time.Now()
 			suite.WaitRandomTime()
 			remove()
-			<-time.After(1500 * time.Millisecond)
+			time.Sleep(1500 * time.Millisecond)
 			if err := networkd.Stop(10 * time.Second); err != nil {
 				t.Fatal(err)
 			}

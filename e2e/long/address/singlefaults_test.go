@@ -108,7 +108,7 @@ func TestAddressStaysWhileItsDatabaseRestarts(t *testing.T) {
 		database.Kill,
 	} {
 		event()
-		<-time.After(servedWithin) // longer than a hand-over
+		time.Sleep(servedWithin) // longer than a hand-over
 		if now := s.Owner(ip); now != owner {
 			t.Fatalf("event %d moved the address to %s", i, now.Name)
 		}
@@ -124,7 +124,7 @@ func measureOutage(s *suite.Segment, ip string) time.Duration {
 	begun := time.Now()
 	var running sync.WaitGroup
 	for i := range answered {
-		<-time.After(time.Until(begun.Add(time.Duration(i) * gap)))
+		time.Sleep(time.Until(begun.Add(time.Duration(i) * gap)))
 		running.Go(func() {
 			if _, err := lab.Get(client, "http://"+ip+":8080"); err == nil {
 				answered[i] = time.Since(begun)

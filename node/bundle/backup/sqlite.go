@@ -44,7 +44,7 @@ func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, h *tar.Header, a
 	err := t.copyLocked(in, db, name, copies)
 	for deadline := time.Now().Add(lockPatience); errors.Is(err, errBusy) && time.Now().Before(deadline); {
 		closeCopies()
-		<-time.After(time.Millisecond) // the kernel's wait for a lock has no time limit
+		time.Sleep(time.Millisecond) // the kernel's wait for a lock has no time limit
 		err = t.copyLocked(in, db, name, copies)
 	}
 	if err != nil {

@@ -172,9 +172,9 @@ func (c *simCluster) beginStep(s *simServer, app spec.App, fails bool) {
 		}
 		s.started[app.Name], c.running[key] = app.Release, true
 		s.slots[app.Name] = &simSlot{release: app.Release, state: "running", key: key, left: c.rand.IntN(4)}
-	case !spec.StepIsDue(app, s.name):
+	case !app.StepIsDue(s.name):
 		s.slots[app.Name] = &simSlot{release: app.Release, state: "asleep"}
-	case spec.MayClaimStep(app, s.name):
+	case app.MayClaimStep(s.name):
 		_ = c.apply(fsm.Command{Claim: &fsm.Claim{App: app.Name, Created: app.Created, Release: app.Release, Node: s.name, Token: s.token}})
 	}
 }

@@ -114,7 +114,7 @@ func nextToBegin(d spec.Deployment, passed map[string]passage) (spec.Item, bool)
 
 // turnsAtOnce lets all servers take a former release at once: it has served before, and the present one may fail at every request.
 func turnsAtOnce(d spec.Deployment, item spec.Item, v View) (nodes []string) {
-	if !d.Rollback || spec.ChangesOneByOne(*item.Want) {
+	if !d.Rollback || item.Want.ChangesOneByOne() {
 		return nil
 	}
 	for _, s := range v.Servers {

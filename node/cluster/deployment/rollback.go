@@ -110,11 +110,11 @@ func Former(past, now spec.App) spec.App {
 	for _, name := range slices.Sorted(maps.Keys(now.Process.SecretEnv)) {
 		_, secret := past.Process.SecretEnv[name]
 		if _, plain := past.Env[name]; !plain && !secret && name != spec.BasicAuthPassword {
-			back, kept = spec.WithSetting(back, spec.VariableOverride+name, now), append(kept, spec.VariableOverride+name)
+			back, kept = back.WithSetting(spec.VariableOverride+name, now), append(kept, spec.VariableOverride+name)
 		}
 	}
 	for _, key := range kept {
-		back = spec.WithOverride(back, key, slices.Contains(spec.Overrides(now), key))
+		back = back.WithOverride(key, slices.Contains(now.Overrides(), key))
 	}
 	return back
 }

@@ -31,7 +31,7 @@ func judgeStep(item spec.Item, app spec.App, v View, m *Memory) verdict {
 	reports, complete := reportsOf(app, v)
 	for _, r := range reports {
 		p := r.Progress[app.Name]
-		if p.Want == 0 || !spec.StepIsDue(app, r.Member.Node) {
+		if p.Want == 0 || !app.StepIsDue(r.Member.Node) {
 			continue
 		}
 		if complete = false; p.State == api.StateFailed && r.Deliveries[app.Name].Error != "" {

@@ -55,7 +55,7 @@ func TestOverrideChangesAndMarks(t *testing.T) {
 		{"-env=", false, "refused"},
 	} {
 		app, err := parsedFlags(t, NewOverrideFlags, tt.line).Override(runningApp(), nil, tt.besideFile)
-		got := fmt.Sprint(changedKeys(runningApp(), app), spec.Overrides(app))
+		got := fmt.Sprint(changedKeys(runningApp(), app), app.Overrides())
 		if err != nil {
 			got = "refused"
 		}
@@ -68,7 +68,7 @@ func TestOverrideChangesAndMarks(t *testing.T) {
 func TestOverridesOutlastTheFile(t *testing.T) {
 	old := spec.App{Workers: 2, Env: map[string]string{"A": "1", "B": "1", "C": "1"}}
 	for _, key := range []string{"env.A", "env.B", "env.C", spec.WorkersOverride, spec.TotalOverride} {
-		old = spec.WithOverride(old, key, true)
+		old = old.WithOverride(key, true)
 	}
 	file := spec.App{Env: map[string]string{"A": "2", "B": "1"}}
 	file.Placement = spec.Placement{Total: 1, Pinned: true}
@@ -93,7 +93,7 @@ func TestFlagsThatAreRemembered(t *testing.T) {
 	if got, want := fmt.Sprint(UnrecordedFlags(old, app, "web")), "[user=u namespace=n build=b shared=up]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := UnrecordedFlags(spec.InStage(old, "qa"), app, "web"); got != nil {
+	if got := UnrecordedFlags(old.InStage("qa"), app, "web"); got != nil {
 		t.Errorf("got %v for an app that remembers its flags", got)
 	}
 }

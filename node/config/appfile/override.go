@@ -64,7 +64,7 @@ func (f *Flags) Override(app spec.App, environ []string, besideFile bool) (spec.
 			removed := !hasValue && strings.HasSuffix(variable, "-")
 			if removed { // whether it is secret or not
 				variable = strings.TrimSuffix(variable, "-")
-				out.app = spec.WithSetting(out.app, key+variable, spec.App{})
+				out.app = out.app.WithSetting(key+variable, spec.App{})
 			}
 			marks[key+variable] = !removed
 		case key == spec.HostsOverride && besideFile && len(app.Web.Hosts) == 0:
@@ -94,7 +94,7 @@ func (f *Flags) overridden(marks map[string]bool) (_ spec.App, err error) {
 		app.Placement.Pinned = false
 	}
 	for _, key := range slices.Sorted(maps.Keys(marks)) {
-		app = spec.WithOverride(app, key, marks[key])
+		app = app.WithOverride(key, marks[key])
 	}
 	return app, app.WithDefaults().Validate()
 }
@@ -102,14 +102,14 @@ func (f *Flags) overridden(marks map[string]bool) (_ spec.App, err error) {
 // KeepOverrides returns an app of a file with the overrides of the version that runs. hidden are the keys whose value in the file is not
 // used. Secrets must have been compared already, so that an equal one is masked.
 func KeepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
-	for _, key := range spec.Overrides(old) {
-		kept := spec.WithSetting(app, key, old)
+	for _, key := range old.Overrides() {
+		kept := app.WithSetting(key, old)
 		// For workers, the zero value is something that a file says: max.
-		inFile := key == spec.WorkersOverride || len(spec.Diff(app, spec.WithSetting(app, key, spec.App{}))) > 0
+		inFile := key == spec.WorkersOverride || len(spec.Diff(app, app.WithSetting(key, spec.App{}))) > 0
 		if inFile && len(spec.Diff(app, kept)) > 0 {
 			hidden = append(hidden, key)
 		}
-		app = spec.WithOverride(kept, key, true)
+		app = kept.WithOverride(key, true)
 	}
 	if app.Placement.Total == 0 {
 		app.Placement.Pinned = false

@@ -7,7 +7,7 @@ import (
 )
 
 func TestOverriddenMaxIsReported(t *testing.T) {
-	old := spec.WithOverride(spec.App{Name: "shop", Workers: 3}, spec.WorkersOverride, true)
+	old := spec.App{Name: "shop", Workers: 3}.WithOverride(spec.WorkersOverride, true)
 	if app, hidden := KeepOverrides(spec.App{Name: "shop"}, old); app.Workers != 3 || len(hidden) != 1 {
 		t.Errorf("%d workers, and %q is reported", app.Workers, hidden)
 	}

@@ -85,7 +85,7 @@ func withoutOwnPorts(app spec.App) spec.App {
 	if _, secret := app.Process.SecretEnv["PORT"]; len(app.Listen) > 0 && StartsNode(app.Command) && !set && !secret &&
 		app.Mode != spec.ModePort && app.Mode != spec.ModeSocket {
 		if _, port, err := net.SplitHostPort(app.Listen[0]); err == nil {
-			app = spec.WithSetting(app, spec.VariableOverride+"PORT", spec.App{Env: map[string]string{"PORT": port}})
+			app = app.WithSetting(spec.VariableOverride+"PORT", spec.App{Env: map[string]string{"PORT": port}})
 		}
 	}
 	app.Listen, app.Clients.ProxyProtocol = nil,

@@ -105,7 +105,7 @@ func playSteps(t *testing.T, steps []string) {
 	for n, step := range steps {
 		span, notTime := time.ParseDuration(step)
 		for ; span > 0; span -= 500 * time.Millisecond {
-			<-time.After(500 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond)
 			for _, i := range []*instance{all["a"], all["b"]} {
 				if !i.paused {
 					i.verdict, i.role.Promoted = i.arbiter.Confirm(t.Context(), i.status, i.role), false

@@ -52,7 +52,7 @@ func TestOldPrimaryHearsEveryWitness(t *testing.T) {
 			if old.Confirm(t.Context(), serves.StatusYes, serves.Role{Epoch: 1}) == nil {
 				t.Fatalf("the old timeline serves in round %d", round)
 			}
-			<-time.After(serves.RenewInterval)
+			time.Sleep(serves.RenewInterval)
 		}
 	})
 }

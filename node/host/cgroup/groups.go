@@ -205,7 +205,7 @@ func (c *Groups) endEach(number int) {
 		for _, pid := range left {
 			_ = unix.Kill(pid, unix.SIGKILL) // one that has ended stays in the list until its parent has heard of it
 		}
-		<-time.After(pause)
+		time.Sleep(pause)
 	}
 }
 
@@ -218,7 +218,7 @@ func (c *Groups) Remove(number int) {
 		if !errors.Is(unix.Rmdir(c.Folder(number)), unix.EBUSY) {
 			return
 		}
-		<-time.After(pause)
+		time.Sleep(pause)
 	}
 }
 

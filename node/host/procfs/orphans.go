@@ -49,7 +49,7 @@ func killMarked(mark []byte, spare []string) int {
 				found[pid] = true
 			}
 		}
-		<-time.After(killPause)
+		time.Sleep(killPause)
 	}
 	return len(found)
 }

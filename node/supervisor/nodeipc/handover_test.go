@@ -79,7 +79,7 @@ func (l *line) place(fd int) error {
 	for until := time.Now().Add(limit); time.Now().Before(until); {
 		taken := make(chan Outcome, 1)
 		if err := l.now().Offer("null:3000:4", fd, netip.AddrPort{}, func(o Outcome) { taken <- o }); err != nil {
-			<-time.After(time.Millisecond)
+			time.Sleep(time.Millisecond)
 			continue // the successor is not there yet
 		}
 		if o := <-taken; o != Accepted {
@@ -178,7 +178,7 @@ func (l *line) progress() {
 		if time.Now().After(until) {
 			l.t.Fatal("the worker is not heard any more")
 		}
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 	}
 }
 

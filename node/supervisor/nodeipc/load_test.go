@@ -281,7 +281,7 @@ func TestRestingWorkerReportsOnlyWhenPinged(t *testing.T) {
 	}
 	await(t, "the app's echo", w.rec.messages)
 	before := w.rec.loads.Load()
-	<-time.After(2 * QuietAfter) // the time of six reports
+	time.Sleep(2 * QuietAfter) // the time of six reports
 	if now := w.rec.loads.Load(); now != before || w.fam.Awaited() != 0 {
 		t.Errorf("%d reports at rest; quiet for %s", now-before, w.fam.Awaited())
 	}

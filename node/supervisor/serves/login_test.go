@@ -30,7 +30,7 @@ func TestChangedPasswordShowsBeforeARestart(t *testing.T) {
 			if err := d.Check(t.Context()); err != nil || strings.Contains(d.Role().LoginRefusal, "password") != c.want {
 				t.Errorf("with %v: %v, %+v", refusal, err, d.Role())
 			}
-			<-time.After(loginInterval)
+			time.Sleep(loginInterval)
 		}
 	})
 }

@@ -120,7 +120,7 @@ func TestRareChecksDoNotLetAClaimExpire(t *testing.T) {
 		arbiter := &countingArbiter{}
 		New().Run(ctx, Options{Interval: 10 * time.Second, Timeout: 5 * time.Second, Fall: 3, Arbiter: arbiter, Report: func(State) {},
 			Check: func(context.Context) error {
-				<-time.After(4 * time.Second)
+				time.Sleep(4 * time.Second)
 				return nil
 			}})
 		if least := int(55 * time.Second / RenewInterval); arbiter.calls < least {
@@ -137,7 +137,7 @@ func TestSlowCheckKeepsItsInterval(t *testing.T) {
 			var before, last time.Time
 			New().Run(ctx, Options{Interval: interval, Timeout: time.Second, Report: func(State) {}, Check: func(context.Context) error {
 				before, last = last, time.Now()
-				<-time.After(400 * time.Millisecond)
+				time.Sleep(400 * time.Millisecond)
 				return nil
 			}})
 			if gap := last.Sub(before); gap != interval {

@@ -34,10 +34,10 @@ func TestCompleteNeedsEveryChunk(t *testing.T) {
 	d := opened(t)
 	name := packed(t, d, map[string]string{"app.js": "serve()"})
 	b := spec.Bundle{Name: name.String()}
-	if err := d.Complete(t.Context(), b); err != nil || !HasBundle(d, b.Name) || d.RootOf(t.Context(), b).Bytes != 7 {
+	if err := d.Complete(t.Context(), b); err != nil || !d.HasBundle(b.Name) || d.RootOf(t.Context(), b).Bytes != 7 {
 		t.Errorf("a whole bundle is not found (%v)", err)
 	}
-	_, index, err := NewChunkReader(d).Open(t.Context(), name)
+	_, index, err := d.NewChunkReader().Open(t.Context(), name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestCompleteNeedsEveryChunk(t *testing.T) {
 	if err := os.Remove(filepath.Join(d.o.Folder, chunksFolder, text[:2], text[2:])); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Complete(t.Context(), b); api.CodeOf(err) != api.CodeNotFound || HasBundle(d, b.Name) {
+	if err := d.Complete(t.Context(), b); api.CodeOf(err) != api.CodeNotFound || d.HasBundle(b.Name) {
 		t.Errorf("without a chunk: got %v, want not found", err)
 	}
 }
@@ -73,7 +73,7 @@ func testOnlyWhatIsToRunIsUnpacked(t *testing.T) {
 		if s := d.State(app); (s != nil) != runs || runs && (!s.Ready || s.Folder != d.folder(app) || s.Shared != d.shared(app)) {
 			t.Errorf("%+v: got state %+v", tt, s)
 		}
-		_, release, held := HoldRelease(d, app)
+		_, release, held := d.HoldRelease(app)
 		if held {
 			release()
 		}
@@ -158,7 +158,7 @@ func TestFormerFoldersGoOnceNothingNeedsThem(t *testing.T) {
 func TestExportCarriesABundleOnce(t *testing.T) {
 	from, to := opened(t), opened(t)
 	b, export := spec.Bundle{Name: packed(t, from, map[string]string{"app.js": "x"}).String()}, from.NewExport()
-	if err := export.Add(t.Context(), b, func(body []byte) error { return to.keep(body) }); err != nil || !HasBundle(to, b.Name) {
+	if err := export.Add(t.Context(), b, func(body []byte) error { return to.keep(body) }); err != nil || !to.HasBundle(b.Name) {
 		t.Errorf("the bundle has not arrived (%v)", err)
 	}
 	if err := export.Add(t.Context(), b, func([]byte) error { return os.ErrExist }); err != nil {

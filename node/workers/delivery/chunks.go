@@ -11,7 +11,7 @@ import (
 type ChunkReader struct{ d *Delivery }
 
 // NewChunkReader returns the reader of a delivery's bundles.
-func NewChunkReader(d *Delivery) ChunkReader { return ChunkReader{d} }
+func (d *Delivery) NewChunkReader() ChunkReader { return ChunkReader{d} }
 
 // Open returns the root and the index of a bundle. The caller must not change the index.
 func (r ChunkReader) Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {

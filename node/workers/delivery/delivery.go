@@ -195,7 +195,7 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 		return nil
 	}
 	if d.o.Given(app) == 0 {
-		return awaitedCopy(d, app)
+		return d.awaitedCopy(app)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -212,7 +212,7 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 
 // awaitedCopy is how far the packed files of an app are, while they are still on their way and the servers that run it may be temporary.
 // A copy that cannot be made does not stop a deploy.
-func awaitedCopy(d *Delivery, app spec.App) *api.Delivery {
+func (d *Delivery) awaitedCopy(app spec.App) *api.Delivery {
 	if !d.o.Cluster.HasTemporary() || !d.o.Holds(app) {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 // HoldRelease returns the release whose files an app uses here, and keeps its folder until release is called. ok is false if they are
 // not here, or if no worker has linked their shared paths yet.
-func HoldRelease(d *Delivery, app spec.App) (running spec.App, release func(), ok bool) {
+func (d *Delivery) HoldRelease(app spec.App) (running spec.App, release func(), ok bool) {
 	if app.Bundle.IsZero() {
 		return app, func() {}, true
 	}
@@ -53,7 +53,7 @@ func HoldRelease(d *Delivery, app spec.App) (running spec.App, release func(), o
 }
 
 // UnpackSources makes a folder of a bundle that an operator has sent, and returns its root.
-func UnpackSources(ctx context.Context, d *Delivery, name bundle.Name, to bundle.Target) (bundle.Root, error) {
+func (d *Delivery) UnpackSources(ctx context.Context, name bundle.Name, to bundle.Target) (bundle.Root, error) {
 	root, err := (&parcel{d: d, dir: to.Dir}).fetch(ctx, name) // some of it may have gone to another server
 	if err == nil {
 		err = d.collector.makeRoom(to.Dir, root.Bytes)
@@ -65,7 +65,7 @@ func UnpackSources(ctx context.Context, d *Delivery, name bundle.Name, to bundle
 }
 
 // PackFolder makes a bundle of a folder on this server, as if an operator had sent it.
-func PackFolder(ctx context.Context, d *Delivery, from bundle.Source) (bundle.Result, error) {
+func (d *Delivery) PackFolder(ctx context.Context, from bundle.Source) (bundle.Result, error) {
 	codec, err := bundle.NewCodec(1) // the other processors are left to those who serve
 	if err != nil {
 		return bundle.Result{}, err
@@ -89,7 +89,7 @@ func PackFolder(ctx context.Context, d *Delivery, from bundle.Source) (bundle.Re
 func HasRoom(dir string) bool { return roomFor(dir, 0) == nil }
 
 // HasBundle reports whether all chunks of a bundle are on this server.
-func HasBundle(d *Delivery, text string) bool {
+func (d *Delivery) HasBundle(text string) bool {
 	name, err := bundle.ParseName(text)
 	if err != nil {
 		return false

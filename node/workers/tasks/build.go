@@ -23,7 +23,6 @@ import (
 	"meshnode/node/host/rights"
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
-	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 )
 
@@ -135,7 +134,7 @@ func (b *build) say(format string, args ...any) { fmt.Fprintf(b.stdio.Out, forma
 
 func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, error) {
 	key := b.identify()
-	if last := readState(b.space.dir); last.Built == key && delivery.HasBundle(b.o.Workers.Files, last.Result.Name) {
+	if last := readState(b.space.dir); last.Built == key && b.o.Workers.Files.HasBundle(last.Result.Name) {
 		b.say("sources and settings are those of the last build, so its result counts")
 		return last.Result, nil
 	}
@@ -154,7 +153,7 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 			return api.BuildResult{}, err
 		}
 	}
-	made, err := delivery.PackFolder(ctx, b.o.Workers.Files, bundle.Source{Dir: b.space.project, From: root.From, Start: root.Start,
+	made, err := b.o.Workers.Files.PackFolder(ctx, bundle.Source{Dir: b.space.project, From: root.From, Start: root.Start,
 		BuildOn: cmp.Or(root.BuildOn, "auto"), Ignore: b.request.Ignore, Screened: true, Cache: b.space.chunks,
 		Node: b.boundNodeVersion(ctx)})
 	if err != nil {

@@ -113,7 +113,7 @@ func TestBuildEnvironment(t *testing.T) {
 func TestOnlyCachesOutliveABuild(t *testing.T) {
 	r := newRunner(t)
 	files, w := r.o.Workers.Files, newWorkspace(r.o.Folder, "shop")
-	sources, err := delivery.PackFolder(t.Context(), files,
+	sources, err := files.PackFolder(t.Context(),
 		bundle.Source{Dir: writeFiles(t, t.TempDir(), map[string]string{manifestName: "{}", "ui/package.json": "{}"})})
 	if err != nil {
 		t.Fatal(err)

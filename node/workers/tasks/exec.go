@@ -11,7 +11,6 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/supervisor"
-	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 )
 
@@ -108,7 +107,7 @@ func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecReques
 	}
 	defer free()
 	app, _ = r.o.Cluster.State().For(app, r.o.Cluster.Node)
-	running, release, ok := delivery.HoldRelease(r.o.Workers.Files, app)
+	running, release, ok := r.o.Workers.Files.HoldRelease(app)
 	if !ok {
 		return 0, api.Errorf(api.CodeUnavailable, "see: meshnode describe "+api.Word(app.Name),
 			"the files of %s are not ready on %s: no worker has started on them", app.Name,

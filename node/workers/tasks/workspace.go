@@ -106,7 +106,7 @@ func (w *workspace) unpack(ctx context.Context, files *delivery.Delivery, source
 	if err != nil {
 		return bundle.Root{}, err
 	}
-	root, err := delivery.UnpackSources(ctx, files, sources, bundle.Target{Dir: w.project, Owner: owner[0], Group: owner[1], Processors: 1})
+	root, err := files.UnpackSources(ctx, sources, bundle.Target{Dir: w.project, Owner: owner[0], Group: owner[1], Processors: 1})
 	if err != nil {
 		return root, err
 	}
