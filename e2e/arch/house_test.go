@@ -38,7 +38,8 @@ type rule struct {
 }
 
 func rules() []rule {
-	return slices.Concat(importRules, confinementRules, rightsRules, purityRules, cohesionRules, wordRules, logRules, moduleRules, pageRules)
+	return slices.Concat(importRules, confinementRules, rightsRules, purityRules, cohesionRules,
+		wordRules, logRules, moduleRules, pageRules)
 }
 
 func TestHouse(t *testing.T) {

@@ -16,11 +16,14 @@ type fault struct {
 }
 
 var faults = []fault{
-	{"pillar imports pillar", "mesh/a.go", "package mesh\nimport _ \"meshnode/store\"\n", checkLayers, "mesh/a.go:2: mesh may not import store"},
+	{"pillar imports pillar", "mesh/a.go", "package mesh\nimport _ \"meshnode/store\"\n",
+		checkLayers, "mesh/a.go:2: mesh may not import store"},
 	{"room that nobody knows", "helpers/a.go", "package helpers\n", checkLayers, "in no layer"},
-	{"import from above", "node/dataplane/files/a.go", "package files\nimport _ \"meshnode/node/workers\"\n", checkLayers, "may not import"},
+	{"import from above", "node/dataplane/files/a.go", "package files\nimport _ \"meshnode/node/workers\"\n",
+		checkLayers, "may not import"},
 	{"import from below", "node/workers/a.go", "package workers\nimport _ \"meshnode/node/dataplane/files\"\n", checkLayers, ""},
-	{"test library in code", "node/api/a.go", "package api\nimport _ \"github.com/google/go-cmp/cmp\"\n", checkConfinedImports, "for tests"},
+	{"test library in code", "node/api/a.go", "package api\nimport _ \"github.com/google/go-cmp/cmp\"\n",
+		checkConfinedImports, "for tests"},
 	{"gossip outside mesh", "node/a.go", "package node\nimport _ \"github.com/hashicorp/memberlist\"\n", checkConfinedImports, "replaced by changing one room"},
 	{"part of a library", "node/a.go", "package node\nimport _ \"go.etcd.io/bbolt/errors\"\n", checkConfinedImports, "store on disk"},
 	{"process outside the supervisor", "cmd/meshnode/a.go", "package main\nimport _ \"os/exec\"\n", checkConfinedImports, "only the supervisor"},

@@ -80,6 +80,7 @@ func (p *provider) killJob() {
 // The job is killed once at each moment of the provider's calls, in the middle of a drain, and while a server boots that will never
 // join. Another temporary server is not its own.
 func TestKilledJobLeavesNoOrphan(t *testing.T) {
+	lab.Beside(t)
 	for _, moments := range [][]string{{"before create", "before remove"}, {"after create", "after remove"}, {"drain"}} {
 		t.Run(moments[0], func(t *testing.T) {
 			lab.Beside(t)

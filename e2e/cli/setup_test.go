@@ -22,7 +22,7 @@ func TestSetupFailsWithoutItsDownloads(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			scripts := map[string]string{"id": "echo 0", "dirname": ""}
-			for name := range strings.FieldsSeq("strace ip nft ps make gcc zsh fish python3 go node npm touch") {
+			for name := range strings.FieldsSeq("strace ip nft ps make gcc zsh fish python3 nginx go node npm touch") {
 				scripts[name] = "exit 0"
 			}
 			if c.failing != "" {

@@ -76,7 +76,7 @@ func TestReloadAfterAnUpgradeWaitsForOldConnections(t *testing.T) {
 
 // kill -9 of the keeper ends everything of that server; the same command line serves again, with nothing of the former run beside it.
 func TestKilledKeeperTakesAllWithIt(t *testing.T) {
-	lab.Alone(t)
+	suite.AloneIfTimed(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 1)
 	n := l.Cluster()[0]
@@ -95,9 +95,7 @@ func TestKilledKeeperTakesAllWithIt(t *testing.T) {
 		return err
 	})
 	t.Logf("served again %.1f s after the start", took.Seconds())
-	if took > 3*time.Second {
-		t.Errorf("served again only after %s", took)
-	}
+	suite.CheckTime(t, "served again", took, 3*time.Second)
 	suite.Ready(t, n, 2, 10*time.Second)
 }
 

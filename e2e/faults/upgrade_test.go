@@ -248,9 +248,7 @@ func TestKilledNodeProcessCostsNothing(t *testing.T) {
 			return err
 		})
 		t.Logf("the node answers again after %.1f s", took.Seconds())
-		if took > 2*time.Second {
-			t.Errorf("the node answers only after %s", took)
-		}
+		suite.CheckTime(t, "the node answers", took, 2*time.Second)
 		suite.Ready(t, nodes[0], 4, 10*time.Second)
 		if after := suite.Pids(t, nodes[0]); !maps.Equal(before, after) {
 			t.Errorf("the workers were %v and are %v", before, after)

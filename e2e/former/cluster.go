@@ -187,7 +187,8 @@ func (p *past) together(upgraded int) {
 	}
 	if fixture.IsBefore(p.commit, fixture.ProjectsRelease) {
 		p.refuses(upgraded, "own_port", site("-no-own-port"))
-		p.refuses(upgraded, "built-in checks", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432", "-serves", "redis-primary"})
+		p.refuses(upgraded, "built-in checks",
+			[]string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432", "-serves", "redis-primary"})
 	}
 	if fixture.IsBefore(p.commit, fixture.ServicesRelease) {
 		p.refuses(upgraded, "serves", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432"})

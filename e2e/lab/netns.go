@@ -42,10 +42,21 @@ func haveSpaces() bool {
 // same ones. It is for tests that measure neither time nor what a fault costs: those run before, one by one.
 func Beside(t *testing.T) {
 	t.Helper()
-	if haveSpaces() {
-		t.Parallel()
+	if !haveSpaces() {
+		return
 	}
+	if os.Getenv(AloneVariable) != "" && !strings.Contains(t.Name(), "/") {
+		t.Skip(LeftForPool)
+	}
+	t.Parallel()
 }
+
+// While the command e2e/pool runs the tests that need the machine for themselves, it sets AloneVariable. A top-level test that calls
+// Beside then skips itself with LeftForPool, and the command runs it later.
+const (
+	AloneVariable = "E2E_ALONE"
+	LeftForPool   = "this test is left for the pool"
+)
 
 func (l *Lab) prefix() string { return fmt.Sprintf("mn%d-%d", os.Getpid(), l.id) }
 

@@ -86,6 +86,16 @@ func CheckTime(t *testing.T, what string, took, limit time.Duration) {
 	}
 }
 
+// AloneIfTimed is for a test that needs the machine for itself only because of CheckTime.
+func AloneIfTimed(t *testing.T) {
+	t.Helper()
+	if Full() {
+		lab.Alone(t)
+	} else {
+		lab.Beside(t)
+	}
+}
+
 // Updating reports whether this run writes the pages of results. A run of some subtests does not: it has parts of results.
 func Updating() bool {
 	return *update && Full() && !strings.Contains(testFlag("run")+testFlag("skip"), "/")

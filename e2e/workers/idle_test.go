@@ -52,6 +52,7 @@ func awaitRest(t *testing.T, pid int) {
 
 // A worker of an idle app has no timer. If it is blocked when clients return, the other one serves them.
 func TestIdleWorkersRest(t *testing.T) {
+	lab.Beside(t)
 	lab.NeedNode(t)
 	for name, flags := range map[string][]string{"own port": nil, "site": {"-protocol", "http"}} {
 		t.Run(name, func(t *testing.T) {

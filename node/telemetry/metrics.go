@@ -98,7 +98,8 @@ func BridgeLibraries(m *Metrics) error {
 	bridgeOnce.Do(func() {
 		sink := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
 		// No host name and no runtime metrics, or they would come twice. The bridge takes the type prefix off.
-		_, forRaft := metrics.NewGlobal(&metrics.Config{EnableTypePrefix: true, FilterDefault: true, TimerGranularity: time.Millisecond}, sink)
+		_, forRaft := metrics.NewGlobal(
+			&metrics.Config{EnableTypePrefix: true, FilterDefault: true, TimerGranularity: time.Millisecond}, sink)
 		_, forMemberlist := successor.NewGlobal(
 			&successor.Config{EnableTypePrefix: true, FilterDefault: true, TimerGranularity: time.Millisecond}, successorBridge{sink})
 		err = errors.Join(forRaft, forMemberlist)

@@ -131,11 +131,13 @@ func TestRaftMetricsArriveWithoutABuildTag(t *testing.T) {
 	m := bridged(t)
 	run := strconv.Itoa(int(runs.Add(1)))
 	compat.IncrCounter([]string{"raft", "apply", run}, 2)
-	compat.MeasureSinceWithLabels([]string{"raft", "heartbeat", run}, time.Now().Add(-time.Second), []compat.Label{{Name: "peer_id", Value: "s2"}})
+	compat.MeasureSinceWithLabels([]string{"raft", "heartbeat", run}, time.Now().Add(-time.Second),
+		[]compat.Label{{Name: "peer_id", Value: "s2"}})
 	if s := find(t, m, "meshnode_raft_apply_"+run); s.counter != 2 {
 		t.Errorf("a counter: %+v", s)
 	}
-	if s := find(t, m, "meshnode_raft_heartbeat_"+run+"_seconds"); s.sum < 1 || s.sum > 60 || !slices.Equal(s.labels, []string{"peer_id=s2"}) {
+	s := find(t, m, "meshnode_raft_heartbeat_"+run+"_seconds")
+	if s.sum < 1 || s.sum > 60 || !slices.Equal(s.labels, []string{"peer_id=s2"}) {
 		t.Errorf("a timing: %+v", s)
 	}
 }

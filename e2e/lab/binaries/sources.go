@@ -1,4 +1,4 @@
-package lab
+package binaries
 
 import (
 	"io/fs"

@@ -1,65 +1,65 @@
-package lab
+package binaries
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"testing"
 )
 
-// Release builds the binary of a released commit out of the repository's history, once. It skips the test where there is no such
-// history: in a shallow clone, or in a folder that is no clone.
-func Release(t testing.TB, commit string) string {
-	t.Helper()
-	home := root(t)
-	if out, err := exec.Command("git", "-C", home, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("there is no commit %s here to build the former release from: %v: %s", commit, err, out)
+// ErrNoHistory means that the module is a shallow clone, or no clone.
+var ErrNoHistory = errors.New("the history lacks the commit of a former release")
+
+// BuildRelease returns the path of meshnode as it was at a commit of the repository at root.
+func BuildRelease(root, commit string) (string, error) {
+	if err := runQuietly(exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}")); err != nil {
+		return "", fmt.Errorf("%w: %w", ErrNoHistory, err)
 	}
-	return buildOnce(t, commit, func(path string) error { return buildRelease(home, commit, path) })
+	return buildOnce(commit+"/meshnode", func(path string) error { return buildCommit(root, commit, path) })
 }
 
-// buildRelease builds in a folder that is removed again. With -trimpath the compiler's cache knows the packages at the next time,
+// buildCommit builds in a folder that is removed again. With -trimpath the compiler's cache knows the packages at the next time,
 // wherever that folder is.
-func buildRelease(home, commit, path string) error {
+func buildCommit(root, commit, path string) error {
 	source, err := os.MkdirTemp("", "meshnode-release-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(source)
 	tree := filepath.Join(source, "tree.tar")
-	if err := runQuietly(exec.Command("git", "-C", home, "archive", "--format=tar", "-o", tree, commit)); err != nil {
+	if err := runQuietly(exec.Command("git", "-C", root, "archive", "--format=tar", "-o", tree, commit)); err != nil {
 		return err
 	}
 	if err := runQuietly(exec.Command("tar", "-xf", tree, "-C", source)); err != nil {
 		return err
 	}
-	if err := useApprovedRaft(home, source); err != nil {
+	if err := useApprovedRaft(root, source); err != nil {
 		return err
 	}
 	// Releases that were written for the other Raft bridge only the metrics that this tag sends to hashicorp/go-metrics.
-	return compile(source, path, "-tags=hashicorpmetrics", "-mod=readonly")
+	return compile(source, path, "-tags=hashicorpmetrics", "-mod=readonly", "./cmd/meshnode")
 }
 
 // useApprovedRaft gives a source tree the Raft of the current one, with what it needs. The first releases name a version that is not
 // approved and must not be fetched. "go mod edit" fetches nothing.
-func useApprovedRaft(home, source string) error {
+func useApprovedRaft(root, source string) error {
 	list := exec.Command("go", "list", "-m", "-f",
 		"{{with .Replace}}-replace={{$.Path}}={{.Path}}@{{.Version}}{{else}}-require={{.Path}}@{{.Version}}{{end}}",
 		"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/go-metrics")
-	list.Dir = home
+	list.Dir = root
 	changes, err := list.Output()
 	if err != nil {
 		return fmt.Errorf("%s: %w", list, err)
 	}
-	edit := exec.Command("go", slices.Concat([]string{"mod", "edit"}, strings.Fields(string(changes)), []string{filepath.Join(source, "go.mod")})...)
+	edit := exec.Command("go", append([]string{"mod", "edit"}, strings.Fields(string(changes))...)...)
+	edit.Dir = source
 	if err := runQuietly(edit); err != nil {
 		return err
 	}
 	var sums []byte
-	for _, dir := range []string{source, home} {
+	for _, dir := range []string{source, root} {
 		raw, err := os.ReadFile(filepath.Join(dir, "go.sum"))
 		if err != nil {
 			return err

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/lab/binaries"
+)
+
+type options struct {
+	pattern string
+	size    int
+	timeout time.Duration
+	times   string
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.pattern, "run", ".", "run the tests whose name matches")
+	flag.IntVar(&o.size, "size", 0, "tests at a time in the pool (default: two for each core, or one on a busy machine)")
+	flag.DurationVar(&o.timeout, "timeout", 10*time.Minute, "limit for each test")
+	flag.StringVar(&o.times, "times", "bin/times.txt", "file with the time of each test; the former run's times set the order")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, o, flag.Args())
+	stop()
+	binaries.Cleanup()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "pool:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, o options, suites []string) error {
+	if len(suites) == 0 {
+		return errors.New("name the folders of the suites, such as ./e2e/sites")
+	}
+	if o.size <= 0 {
+		o.size = min(2*runtime.GOMAXPROCS(0), 16)
+		if lab.Crowded() {
+			o.size /= 2
+		}
+	}
+	begun := time.Now()
+	dir, err := buildAll(ctx, suites)
+	if err != nil {
+		return err
+	}
+	tests, err := listTests(ctx, dir, suites, o.pattern)
+	if err != nil {
+		return err
+	}
+	built := time.Now()
+	r := &report{out: os.Stdout}
+	pooled := runAlone(ctx, tests, o, r)
+	aloneEnded := time.Now()
+	runPool(ctx, pooled, o, r)
+	fmt.Printf("built in %.0f s; %d tests alone in %.0f s; %d tests, %d at a time, in %.0f s\n", built.Sub(begun).Seconds(),
+		len(tests)-len(pooled), aloneEnded.Sub(built).Seconds(), len(pooled), o.size, time.Since(aloneEnded).Seconds())
+	return errors.Join(context.Cause(ctx), r.writeTimes(o.times), r.summarize())
+}
+
+// buildAll builds the suites and their programs, and returns the folder. The tests could not fetch a module from their namespaces.
+func buildAll(ctx context.Context, suites []string) (string, error) {
+	dir, err := binaries.Folder()
+	if err != nil {
+		return "", err
+	}
+	var builds errgroup.Group
+	builds.Go(func() error {
+		c := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-c", "-trimpath", "-vet=off", "-o", dir + "/"}, suites)...)
+		c.Env, c.Stdout, c.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stdout, os.Stderr
+		return c.Run()
+	})
+	builds.Go(func() error {
+		buildLastRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.LastRelease()) }
+		for _, build := range []func(string) (string, error){
+			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram, buildLastRelease,
+		} {
+			if _, err := build("."); err != nil && !errors.Is(err, binaries.ErrNoHistory) {
+				return err
+			}
+		}
+		return nil
+	})
+	return dir, builds.Wait()
+}
+
+// runAlone starts each test by itself. One that calls lab.Beside ends at once, and is returned for the pool.
+func runAlone(ctx context.Context, tests []test, o options, r *report) (pooled []test) {
+	for _, t := range tests {
+		if ctx.Err() != nil {
+			return nil
+		}
+		if res := t.run(ctx, o.timeout, lab.AloneVariable+"=1"); res.wantsPool() {
+			pooled = append(pooled, t)
+		} else {
+			r.add(res)
+		}
+	}
+	return pooled
+}
+
+// runPool begins with the longest tests, so that none runs alone at the end.
+func runPool(ctx context.Context, tests []test, o options, r *report) {
+	former := readTimes(o.times)
+	slices.SortStableFunc(tests, func(a, b test) int { return cmp.Compare(former[b.String()], former[a.String()]) })
+	var pool errgroup.Group
+	pool.SetLimit(o.size)
+	for _, t := range tests {
+		pool.Go(func() error {
+			if ctx.Err() == nil {
+				r.add(t.run(ctx, o.timeout))
+			}
+			return nil
+		})
+	}
+	_ = pool.Wait() // failures are in the report
+}

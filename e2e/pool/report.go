@@ -1,0 +1,82 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// report prints each result as it comes, and counts them.
+type report struct {
+	mu      sync.Mutex // guards all fields
+	out     io.Writer
+	results []result
+	passed  int
+	skipped int
+	failed  []string
+}
+
+func (r *report) add(res result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	verdict := "ok  "
+	switch {
+	case res.endedAs("PASS"):
+		r.passed++
+	case res.endedAs("SKIP"):
+		r.skipped++
+	default: // also a test that has ended without a verdict
+		verdict, r.failed = "FAIL", append(r.failed, res.String())
+		res.output = fmt.Appendf(res.output, "%v\n", cmp.Or(res.err, errors.New("the test did not run")))
+	}
+	fmt.Fprintf(r.out, "%s%s\t%s\t%.3fs\n", res.output, verdict, res.test, res.wall.Seconds())
+	res.output = nil
+	r.results = append(r.results, res)
+}
+
+// summarize prints the counts. A run in which no test has passed is a failure too.
+func (r *report) summarize() error {
+	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, len(r.failed), r.skipped)
+	switch {
+	case len(r.failed) > 0:
+		return errors.New("failed: " + strings.Join(r.failed, ", "))
+	case r.passed == 0:
+		return errors.New("no test ran")
+	}
+	return nil
+}
+
+const timeFormat = "%f s, CPU %f s: %s\n"
+
+// writeTimes writes a line for each test, the longest first.
+func (r *report) writeTimes(path string) error {
+	slices.SortFunc(r.results, func(a, b result) int { return cmp.Compare(b.wall, a.wall) })
+	var text []byte
+	for _, res := range r.results {
+		text = fmt.Appendf(text, strings.ReplaceAll(timeFormat, "%f", "%5.1f"), res.wall.Seconds(), res.cpu.Seconds(), res.test)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o644)
+}
+
+// readTimes returns the seconds that each test took in the former run.
+func readTimes(path string) map[string]float64 {
+	text, _ := os.ReadFile(path) // without it the order is that of the suites
+	times := make(map[string]float64)
+	for line := range strings.Lines(string(text)) {
+		var wall, cpu float64
+		var name string
+		if _, err := fmt.Sscanf(line, timeFormat, &wall, &cpu, &name); err == nil {
+			times[name] = wall
+		}
+	}
+	return times
+}
