@@ -5,7 +5,7 @@ TIMEOUT  ?= 30m
 FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
-.PHONY: build build-macos help install uninstall packages demo test test-all test-packages check format lint fuzz fuzz-short sim clean
+.PHONY: build build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-packages check format lint fuzz fuzz-short sim clean
 .PHONY: bench bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
@@ -14,8 +14,10 @@ COMPILE = CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w' -buildvcs=$$(git 
 build: ## one static binary, bin/meshnode
 	$(COMPILE) -o $(BIN) ./cmd/meshnode
 
+MACS ?= arm64 amd64
+
 build-macos:
-	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(COMPILE) -o $(BIN)-darwin-$$arch ./cmd/meshnode || exit; done
+	for arch in $(MACS); do GOOS=darwin GOARCH=$$arch $(COMPILE) -o $(BIN)-darwin-$$arch ./cmd/meshnode || exit; done
 
 help: ## this list
 	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-11s %s\n", $$1, $$2 }'
@@ -25,40 +27,62 @@ demo: ## three nodes on this machine with a small app, until Ctrl-C
 
 # Vet, fuzzing and the end-to-end tests share one build without cgo; only the race detector needs a second one.
 PLAIN := CGO_ENABLED=0 $(GO)
-# Node.js would read this bundle of certificates at each start of a worker.
-TEST  := NODE_EXTRA_CA_CERTS= $(PLAIN) test -trimpath -vet=off
+TEST  := $(PLAIN) test -trimpath -vet=off
+ISOLATE := $(CURDIR)/.ci/isolate
 
 # A folder of e2e with a suite_test.go is a suite. Those below e2e/long are not part of ./...: see go.mod.
 SUITES := $(patsubst %/suite_test.go,./%,$(wildcard e2e/*/suite_test.go))
 LONG   := $(patsubst %/suite_test.go,./%,$(wildcard e2e/long/*/suite_test.go))
 
-# packagesBut lists all packages but the given ones. Without -e, one package with an error would empty the list.
-packagesBut = $$($(GO) list -e ./... | grep -v $(foreach p,$(1),-e '^meshnode/$(p:./%=%)$$'))
+# foldersWith lists the folders outside the suites that have a Go file which matches a pattern.
+foldersWith = $(filter-out $(SUITES) ./e2e/long/%,$(sort $(patsubst %/,./%,$(dir $(shell \
+  grep -rlE '$(1)' --include='*.go' --exclude-dir=node_modules --exclude-dir=testdata cmd node mesh balancer store e2e)))))
+TESTED = $(call foldersWith,^func (Test|Fuzz)[A-Z]|^func Example)
 
-# The slowest packages come first, so that none runs alone at the end. They mostly wait, so those that compute are next.
-# The suites have no short tests to link.
+# slowestFirst keeps a slow package from running alone at the end. They mostly wait, so those that compute are next.
+SLOWEST := ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./node/dataplane/certs ./balancer/proxy ./mesh ./cmd/meshnode/cli
+slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
+
+# A go command for each package, because "go test -exec" would switch the cache of results off. What they share is built first.
 test: ## the short tests; needs no root and installs nothing
-	@$(TEST) -short -p 4 ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./cmd/meshnode/cli ./node/supervisor/nodeipc \
-	  ./e2e/arch ./mesh/... ./store/... $(call packagesBut,$(SUITES)); status=$$?; \
+	@$(GO) mod download && $(PLAIN) build -trimpath ./...
+	@echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 "$(ISOLATE)" $(GO) test -trimpath -vet=off -short; status=$$?; \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 
-# These have no goroutines for the race detector to watch, and their simulations take minutes with it.
-SERIAL := ./balancer/sim ./e2e/arch ./node/cluster/deployment ./node/telemetry/slowness
-
-test-all: format ## all package tests and the suites of CI; as root, and installs what they need
-	@status=0; left="$$(.ci/setup)" || status=1; \
-	race="-race"; cgo=1; case "$$left" in *"race detector"*) race=""; cgo=0;; esac; \
-	mkdir -p bin; rm -f bin/units.passed bin/suites.passed; set -x; \
-	{ NODE_EXTRA_CA_CERTS= CGO_ENABLED=$$cgo $(GO) test $$race -trimpath -p 4 -vet=off -shuffle=on -timeout=$(TIMEOUT) \
-	  ./node/supervisor ./node/dataplane/certs $(call packagesBut,$(SUITES) ./e2e/smoke $(SERIAL)) && touch bin/units.passed; } | tee bin/units.log; \
-	$(TEST) -shuffle=on -timeout=$(TIMEOUT) $(SERIAL) || status=1; \
-	{ $(TEST) -shuffle=on -timeout=$(TIMEOUT) -parallel=4 -p 1 -v ./e2e/smoke $(SUITES) && touch bin/suites.passed; } | tee bin/suites.log; \
-	{ set +x; } 2>/dev/null; .ci/skips bin/suites.log; [ -e bin/suites.passed ] || { status=1; .ci/failures bin/suites.log; }; \
-	[ -e bin/units.passed ] || { status=1; grep -E -A8 '^(--- FAIL|panic:|WARNING: DATA RACE)' bin/units.log; grep '^FAIL' bin/units.log; }; \
+test-all: ## make test, test-race, test-slow and test-suites; as root, and installs what they need
+	@status=0; mkdir -p bin; left="$$(.ci/setup)" || status=1; \
+	for target in test test-race test-slow test-suites; do .ci/stage $$target make --no-print-directory $$target || status=1; done; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	exit $$status
+
+# These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
+SIMULATIONS := ./balancer/sim ./node/cluster/deployment ./node/telemetry/slowness
+
+# A package without goroutines, locks and slow tests has had all its tests in make test, and so have e2e/smoke and e2e/arch.
+CONCURRENT = $(filter-out $(SIMULATIONS) ./e2e/smoke ./e2e/arch,$(filter $(TESTED), \
+  $(call foldersWith,^[[:space:]]*go |[.]Go[^A-Za-z]|"sync|synctest|AfterFunc|Parallel|testing[.]Short)))
+
+# runPackages keeps the output with the time of each test in a log, and prints the verdicts.
+runPackages = mkdir -p bin; $(1) -trimpath -vet=off -shuffle=on -timeout=$(TIMEOUT) -exec "'$(ISOLATE)'" -v $(2) >bin/$@.log 2>&1; status=$$?; \
+	grep -E '^(ok|FAIL)[[:space:]]' bin/$@.log; [ $$status = 0 ] || { .ci/failures bin/$@.log; \
+	grep -E -A40 '^(panic:|WARNING: DATA RACE|\# |goleak)' bin/$@.log; grep -h '^-test.shuffle' bin/$@.log; echo "all output: bin/$@.log"; }; exit $$status
+
+test-race:
+	@$(call runPackages,CGO_ENABLED=1 $(GO) test -race -p 4,$(call slowestFirst,$(CONCURRENT)))
+
+test-slow:
+	@$(call runPackages,$(PLAIN) test,$(SIMULATIONS))
+
+# The times are kept outside the clone, where the next run finds them.
+TIMES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/meshnode-tests/times.txt
+
+test-suites:
+	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
+	{ bin/pool -times "$(TIMES)" -run '$(or $(value ONLY),.)' $(ARGS) $(SUITES) && touch bin/$@.passed; } | tee bin/$@.log; \
+	echo "the longest tests, of $(TIMES):"; head -n 20 "$(TIMES)"; \
+	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
 
 suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
   run make test, make test-all, or one of: $(addprefix test-,$(sort packages $(notdir $(SUITES) $(LONG))))))
@@ -68,7 +92,7 @@ test-%: ## one suite at full size, as root; see docs/development.md
 	  grep -qE "$${only%%/*}" || { echo "no test of the suite $* matches ONLY=$$only" >&2; exit 1; }
 	-@.ci/setup
 	@mkdir -p bin; rm -f bin/$@.passed
-	{ $(TEST) -count=1 -timeout=0 -p 1 -v -run '$(value ONLY)' $(call suiteFolders,$*) -long -update $(ARGS) && touch bin/$@.passed; } | tee bin/$@.log
+	{ $(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=0 -p 1 -v -run '$(value ONLY)' $(call suiteFolders,$*) -long -update $(ARGS) && touch bin/$@.passed; } | tee bin/$@.log
 	@.ci/skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
 
 check: format lint ## formatting, vet and the linter
@@ -132,7 +156,7 @@ bench-logs: e2e/bench/node_modules/.package-lock.json
 	$(RUN_BENCH) -rounds 3 -count 1000000 $(ARGS) logs
 
 bench-services:
-	$(TEST) -count=1 -timeout=$(TIMEOUT) -v -run '^$$' -bench '^BenchmarkPostgres$$' -benchtime 15x ./e2e/services
+	$(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=$(TIMEOUT) -v -run '^$$' -bench '^BenchmarkPostgres$$' -benchtime 15x ./e2e/services
 
 sim: ## the balancing policy in simulation, into balancer/SIMULATION.md
 	$(GO) test ./balancer/sim -count=1 -timeout=60m -v -run '^TestWhole$$' -args -whole $(CURDIR)/balancer/SIMULATION.md
