@@ -62,6 +62,19 @@ func (ps *pipelines) wake() {
 	}
 }
 
+// doubtAll ends the holding of all pipelines until each has sent a repeat. It is called when a stream to a follower opens or breaks. That
+// follower may have restarted, which no heartbeat need show, and a pipeline finds out that it is broken only by sending.
+func (ps *pipelines) doubtAll() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, p := range ps.open {
+		p.mu.Lock()
+		p.doubt = true
+		p.mu.Unlock()
+		p.wake()
+	}
+}
+
 // AppendEntriesPipeline implements raft.Transport.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	p, err := t.NetworkTransport.AppendEntriesPipeline(id, target)
@@ -83,7 +96,7 @@ type quietPipeline struct {
 	mu     sync.Mutex // guards the below
 	repeat *time.Timer
 	sent   time.Time
-	doubt  bool // a heartbeat since then was not good: the follower may have restarted
+	doubt  bool // since then a heartbeat was not good, or a stream opened or broke: the follower may have restarted
 
 	calmSince time.Time // when the first of the present run of good heartbeats returned; zero = the last one was not good
 }

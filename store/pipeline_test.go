@@ -167,3 +167,19 @@ func TestIdleFollowerGetsTwoHeartbeatsASecond(t *testing.T) {
 		}
 	})
 }
+
+// Only a pipeline tells a follower what is committed. No heartbeat fails here: the next one has no old stream, and dials the new process.
+func TestFollowerThatRestartsBetweenHeartbeatsCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		leader := c.stores["s1"]
+		time.Sleep(2 * time.Second) // the pipelines are held
+		leader.stream.closePooled()
+		c.close("s3")
+		begun, follower := time.Now(), c.open(c.options("s3", ""))
+		c.until("commit", func() bool { return follower.raft.CommitIndex() == leader.raft.LastIndex() })
+		if took := time.Since(begun); took > 2*time.Second {
+			t.Errorf("the follower heard what is committed after %s", took)
+		}
+	})
+}

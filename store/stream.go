@@ -66,6 +66,7 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	if !ok {
 		return nil, net.ErrClosed
 	}
+	s.pipelines.doubtAll()
 	return tracked, nil
 }
 
@@ -125,6 +126,15 @@ type streamConn struct {
 	stream   *stream
 	accepted bool
 	peer     string // identity of the server that has opened an accepted one, "" = not known
+}
+
+// Read implements net.Conn. Raft sees that a pipeline has lost a response only once its loop is no longer held.
+func (c *streamConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil && !c.accepted {
+		c.stream.pipelines.doubtAll()
+	}
+	return n, err
 }
 
 // Close implements net.Conn. It may be called more than once.
