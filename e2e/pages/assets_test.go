@@ -16,6 +16,7 @@ import (
 )
 
 func TestOldPageKeepsItsScripts(t *testing.T) {
+	lab.Beside(t)
 	for name, keys := range map[string]string{"program": programKeys, "root": rootKeys, "static": staticKeys} {
 		t.Run(name, func(t *testing.T) {
 			s := newShop(t, 1, keys)
@@ -77,6 +78,7 @@ func TestUpgradeLosesNoScript(t *testing.T) {
 
 // The second server has no worker that would keep a release among those that serve.
 func TestRollbacksLoseNoScript(t *testing.T) {
+	lab.Beside(t)
 	rollbacks := 4
 	if suite.Full() {
 		rollbacks = 60

@@ -95,6 +95,7 @@ func startVisitors(s *shop) (visits *atomic.Int64, stop func() map[string]int) {
 
 // In CI this is one round. At full size, rounds go on until there were 3,000 visits.
 func TestNoVisitBreaks(t *testing.T) {
+	lab.Beside(t)
 	for name, keys := range map[string]string{"program": programKeys, "root": rootKeys} {
 		t.Run(name, func(t *testing.T) {
 			s := newShop(t, 3, keys)
@@ -147,6 +148,7 @@ func provokeRefusal(s *shop) error {
 }
 
 func TestBrowserStaysWithOneRelease(t *testing.T) {
+	lab.Beside(t)
 	for _, c := range []struct {
 		name, keys, canary string
 		least, most        int // of 400 browsers; five standard deviations

@@ -16,6 +16,7 @@ import (
 )
 
 func TestWorkersThatAllFailTheirHealthCheckKeepServing(t *testing.T) {
+	lab.Beside(t)
 	t.Run("usual checks", func(t *testing.T) { failAllHealthChecks(t, "interval: 200ms, fall: 10") })
 	t.Run("frequent checks", func(t *testing.T) { failAllHealthChecks(t, "interval: 100ms, fall: 1") })
 }
