@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -180,6 +181,36 @@ func TestFollowerThatRestartsBetweenHeartbeatsCatchesUp(t *testing.T) {
 		c.until("commit", func() bool { return follower.raft.CommitIndex() == leader.raft.LastIndex() })
 		if took := time.Since(begun); took > 2*time.Second {
 			t.Errorf("the follower heard what is committed after %s", took)
+		}
+	})
+}
+
+// Raft stops reading a pipeline's responses at the first refusal, and may still send on it.
+func TestFollowerThatRefusedEntriesCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		var refuses atomic.Bool
+		c.close("s3")
+		o := c.options("s3", "")
+		o.May = func(string) bool { return !refuses.Load() }
+		follower, leader := c.open(o), c.stores["s1"]
+		for range 10 {
+			var writers sync.WaitGroup
+			for writer := range 4 {
+				writers.Go(func() {
+					for i := range 20 {
+						if writer == 0 {
+							refuses.Store(i >= 8 && i < 14)
+						}
+						if err := leader.raft.Barrier(0).Error(); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			writers.Wait()
+			c.until("the follower has all entries", func() bool { return follower.raft.LastIndex() == leader.raft.LastIndex() })
+			time.Sleep(200 * time.Millisecond) // Raft opens the next pipeline
 		}
 	})
 }

@@ -21,6 +21,9 @@ const (
 	transportTimeout = 10 * time.Second
 	// pooledStreams is how many idle streams raft keeps to each peer.
 	pooledStreams = 3
+	// requestsInFlight gives a pipeline the buffers that Raft had before 1.4.1. After a follower's refusal Raft stops reading responses,
+	// and may send a few more requests. Without buffers they block for good, and the follower gets no more entries.
+	requestsInFlight = 130
 	// keptSnapshots is how many snapshots stay on disk.
 	keptSnapshots = 2
 	// closePatience is how long Close waits for a disk that does not take the raft term.

@@ -47,7 +47,7 @@ func newTransport(o Options, s *stream, logger hclog.Logger, u *catchUp) *transp
 	server := &u.server
 	t := &transport{stream: s, may: o.May, server: server, heard: u.heard, logger: logger, own: o.Logger.Named("store"), consume: make(chan raft.RPC), done: make(chan struct{})}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: outgoing{s, t.done}, MaxPool: pooledStreams, Timeout: transportTimeout, Logger: logger,
+		Stream: outgoing{s, t.done}, MaxPool: pooledStreams, Timeout: transportTimeout, Logger: logger, MaxRPCsInFlight: requestsInFlight,
 		ServerAddressProvider: addresses{self: Server{ID: o.ID, Addr: o.Addr}, lookup: o.AddrOf, servers: func() []Server { return serversOf(server.Load()) }},
 	})
 	go t.accept()
