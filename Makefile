@@ -20,7 +20,7 @@ build-macos:
 	for arch in $(MACS); do GOOS=darwin GOARCH=$$arch $(COMPILE) -o $(BIN)-darwin-$$arch ./cmd/meshnode || exit; done
 
 help: ## this list
-	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-11s %s\n", $$1, $$2 }'
+	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-12s %s\n", $$1, $$2 }'
 
 demo: ## three nodes on this machine with a small app, until Ctrl-C
 	@$(GO) build -o bin/demo ./e2e/demo && exec bin/demo
@@ -46,14 +46,16 @@ slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
 # A go command for each package, because "go test -exec" would switch the cache of results off. What they share is built first.
 test: ## the short tests; needs no root and installs nothing
 	@$(GO) mod download && $(PLAIN) build -trimpath ./...
-	@echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 "$(ISOLATE)" $(GO) test -trimpath -vet=off -short; status=$$?; \
+	@echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 "$(ISOLATE)" $(GO) test -trimpath -vet=off -short $(ARGS); status=$$?; \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 
 test-all: ## make test, test-race, test-slow and test-suites; as root, and installs what they need
 	@status=0; mkdir -p bin; left="$$(.ci/setup)" || status=1; \
-	for target in test test-race test-slow test-suites; do .ci/stage $$target make --no-print-directory $$target || status=1; done; \
+	for target in test test-race test-slow test-suites; do \
+	  .ci/stage $$target make --no-print-directory $$target ARGS=$$([ $$target != test ] || echo -shuffle=on) || status=1; \
+	done; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	exit $$status
 
@@ -78,7 +80,7 @@ test-slow:
 # The times are kept outside the clone, where the next run finds them.
 TIMES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/meshnode-tests/times.txt
 
-test-suites:
+test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
 	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
 	{ bin/pool -times "$(TIMES)" -run '$(or $(value ONLY),.)' $(ARGS) $(SUITES) && touch bin/$@.passed; } | tee bin/$@.log; \
 	echo "the longest tests, of $(TIMES):"; head -n 20 "$(TIMES)"; \
@@ -87,7 +89,7 @@ test-suites:
 suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
   run make test, make test-all, or one of: $(addprefix test-,$(sort packages $(notdir $(SUITES) $(LONG))))))
 
-test-%: ## one suite at full size, as root; see docs/development.md
+test-%: ## the suite NAME at full size, as root; see docs/development.md
 	@only='$(value ONLY)'; sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' $(addsuffix /*_test.go,$(call suiteFolders,$*)) | \
 	  grep -qE "$${only%%/*}" || { echo "no test of the suite $* matches ONLY=$$only" >&2; exit 1; }
 	-@.ci/setup

@@ -64,6 +64,9 @@ func run(ctx context.Context, o options, suites []string) error {
 	if err != nil {
 		return err
 	}
+	if len(tests) == 0 {
+		return fmt.Errorf("no test of the suites matches %q", o.pattern)
+	}
 	built := time.Now()
 	r := &report{out: os.Stdout}
 	pooled := runAlone(ctx, tests, o, r)
