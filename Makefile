@@ -6,7 +6,7 @@ FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
 .PHONY: build build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-packages check format lint fuzz fuzz-short sim clean
-.PHONY: bench bench-proxies bench-restarts bench-logs bench-services
+.PHONY: bench bench-traffic bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
 COMPILE = CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w' -buildvcs=$$(git rev-parse -q --verify HEAD >/dev/null 2>&1 && echo auto || echo false)
@@ -150,6 +150,9 @@ bench: e2e/bench/node_modules/.package-lock.json ## beside PM2; docs/measurement
 
 bench-proxies: e2e/bench/node_modules/.package-lock.json
 	$(RUN_BENCH) -rounds $(ROUNDS) -only "$(ONLY)" -before "$(abspath $(BEFORE))" $(ARGS) proxies
+
+bench-traffic: ## good answers under failures and overload, beside NGINX and HAProxy
+	$(TEST) -exec "'$(ISOLATE)' -online" -timeout=0 -v -run '^$$' -bench '$(or $(value ONLY),.)' -benchtime 1x ./e2e/bench/scenarios $(ARGS)
 
 bench-restarts:
 	$(RUN_BENCH) -rounds 1 -count 10000 -reloads 1000 $(ARGS) restarts

@@ -55,19 +55,20 @@ func TestAppIdleFollowsItsOwnConnections(t *testing.T) {
 }
 
 func TestLostWaitersAreCounted(t *testing.T) {
-	r, set := newRig(t), DefaultSettings()
-	set.Queue = 1
+	r, set := newRig(t, Worker{ID: "w"}), DefaultSettings()
+	set.MaxConnections, set.Queue = 1, 1
 	r.p.Configure(set)
-	w, err := r.p.Wait(start, false, nil)
+	r.must(PickInfo{}, "w")
+	w, err := r.wait(false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _ = r.p.Wait(start, false, nil)
+	_, _ = r.wait(false)
 	if r.b.Heard("b", start) {
 		t.Error("reports may be left out although a connection waits")
 	}
-	r.p.Leave(w, true)
-	r.p.Leave(w, true)
+	r.timesOut(w)
+	r.p.Leave(&w.Attempt)
 	last := start.Add(set.QueueTimeout)
 	if got, want := r.p.Waits(), (Waits{Refused: 1, TimedOut: 1, Lately: 2, Last: last}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -78,8 +79,8 @@ func TestLostWaitersAreCounted(t *testing.T) {
 		after  time.Duration
 		lately uint64
 	}{{time.Minute, 3}, {time.Minute, 4}, {time.Minute + 1, 1}} {
-		last = last.Add(c.after)
-		if _, _ = r.p.Wait(last, false, nil); r.p.Waits().Lately != c.lately {
+		r.n = r.n.Add(c.after)
+		if _, _ = r.wait(false); r.p.Waits().Lately != c.lately {
 			t.Errorf("got %+v, want %d lately", r.p.Waits(), c.lately)
 		}
 	}

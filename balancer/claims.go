@@ -16,7 +16,10 @@ type claim struct {
 	since      time.Time
 	worker     *workerState
 	peer       *peerApp
-	answers    uint64 // how often the peer had answered when it was asked (count)
+	answers    uint64        // how often the peer had answered when it was asked (count)
+	work       time.Duration // that its mark stands for
+	epoch      int           // of its mark
+	outcome    Outcome
 	flags      claimFlags
 	prev, next *claim // in ledger.young or ledger.held while the claim is short, and in none after that
 }
@@ -29,6 +32,8 @@ type claimFlags struct {
 	done    bool // given back
 	alone   bool // its worker did not have to let it wait
 	door    bool // it came in at this node
+	marked  bool // it holds a place in its target's gate
+	probe   bool // its target is a suspect
 }
 
 // claimList is a list of claims, oldest first. It is its claims' own: adding one allocates nothing.
@@ -134,7 +139,7 @@ func (l *ledger) taken(c *claim) {
 // release takes a claim off its target. What a long-lived connection took is no service time; but one that was merely slow counts, else a node that takes
 // longer than longFloor for everything would never learn that it is slow.
 func (l *ledger) release(c *claim, d DoneInfo) {
-	if c.flags.pending {
+	if c.unmark(d.Now); c.flags.pending {
 		l.taken(c)
 	}
 	if !c.flags.long {
@@ -159,7 +164,7 @@ func (l *ledger) release(c *claim, d DoneInfo) {
 		l.short--
 	}
 	l.forget(w)
-	if !d.Refused && !d.Failed {
+	if !d.Refused && !d.Failed && c.outcome != Failed {
 		whole := d.Now.Sub(c.since)
 		took := l.measure(w, 1, whole)
 		l.service.observe(d.Now, took, min(took, d.Now.Sub(later(c.since, w.ended))), c.flags.alone)

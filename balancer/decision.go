@@ -18,11 +18,12 @@ const (
 	StateIdle                 // StateIdle: it has no worker for this app.
 	StateBlocked              // StateBlocked: its workers take nothing that they are offered.
 	StateHung                 // StateHung: its workers accept nothing at this moment; asked only where nobody else can be.
+	StateSuspect              // StateSuspect: it fails more requests than the others.
 )
 
 // String returns the state in words.
 func (s State) String() string {
-	return [...]string{"free", "refused", "ejected", "full", "silent", "no worker", "blocked", "hung"}[s]
+	return [...]string{"free", "refused", "ejected", "full", "silent", "no worker", "blocked", "hung", "suspect"}[s]
 }
 
 // Reason says why a decision went as it did.
@@ -50,12 +51,13 @@ const (
 	WhyHungThere                  // WhyHungThere: the peer's workers accept nothing, those here do.
 	WhyCookie                     // WhyCookie: the client belongs there.
 	WhyTrial                      // WhyTrial: a release on trial has its share of the connections.
+	WhySuspect                    // WhySuspect: the other choice fails more requests than the others.
 )
 
 // String returns the reason in a few words that are the same for ever.
 func (r Reason) String() string {
 	return [...]string{"nobody", "idle here", "only here", "only there", "cheaper here", "cheaper there", "soft limit", "forwarded", "turn", "fewest",
-		"chance", "address", "full", "wait for faster", "behind others", "blocked", "hung here", "hung there", "cookie", "trial"}[r]
+		"chance", "address", "full", "wait for faster", "behind others", "blocked", "hung here", "hung there", "cookie", "trial", "suspect"}[r]
 }
 
 // Candidate is a node as a decision saw it.
@@ -148,6 +150,8 @@ func (r *record) last(n int) []Decision {
 func (v *view) figures(p *peerApp, l Load, c time.Duration, s State) Candidate {
 	if s == StateFree && p.report.Hung {
 		s = StateHung
+	} else if s == StateFree && v.avoids(&p.failures) {
+		s = StateSuspect
 	}
 	out := Candidate{Node: p.name, State: s, Far: v.links.facts().far(p.node), Load: l, Free: -1, Cost: c, Age: v.links.ageOf(p, v.info.Now)}
 	if limit := v.set.MaxConnections; limit > 0 {

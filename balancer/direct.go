@@ -84,6 +84,7 @@ func (p *Picker) Ended(worker string) {
 	defer p.mu.Unlock()
 	if w := p.ledger.workers[worker]; w != nil {
 		p.ledger.leave(w)
+		w.gate.loop = loopMeter{}
 		p.ledger.forget(w)
 		p.notify()
 	}

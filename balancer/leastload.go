@@ -79,6 +79,8 @@ func (v *view) forwards(p *peerApp, c time.Duration) (bool, Reason) {
 		return true, WhyHungHere
 	case max(v.rank, r) == rankOther && v.rank != r:
 		return v.rank > r, WhyTrial
+	case max(v.rank, r) == rankSuspect && v.rank != r:
+		return v.rank > r, WhySuspect
 	case v.rank > r, v.rank == r && c+v.hop+v.times(v.set.Margin)+v.doubt() < v.cost(v.self):
 		return true, WhyCheaperThere
 	case r == rankHung && v.rank < r:
@@ -145,9 +147,9 @@ func (v *view) cheapest() (best *peerApp, least time.Duration) {
 			try(p, 0)
 		}
 	}
-	if lowest == rankOther { // none was drawn that runs the release that it is for
+	if drawn := lowest; drawn == rankOther || drawn == rankSuspect { // none was drawn that runs the right release and serves well
 		for p := range v.others {
-			if v.rankOf(p) < rankOther {
+			if v.rankOf(p) < drawn {
 				try(p, 0)
 			}
 		}
@@ -160,7 +162,7 @@ func (v *view) cheapest() (best *peerApp, least time.Duration) {
 func (v *view) fastest() (best *peerApp) {
 	least := time.Duration(0)
 	for p := range v.others {
-		if smoothService(p.report.Service, v.median) > v.median {
+		if smoothService(p.report.Service, v.median) > v.median || v.avoids(&p.failures) {
 			continue
 		}
 		if c := v.cost(v.load(p)); best == nil || c < least {

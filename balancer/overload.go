@@ -50,7 +50,7 @@ func (q *queue) overloaded(set *Settings, now time.Time) bool {
 	switch {
 	case q.crowded.IsZero() || set.MaxConnections > 0 || set.tied():
 		return false
-	case q.n > 0:
+	case q.line.n > 0:
 		q.crowded = now
 	case now.Sub(q.crowded) >= calmBefore:
 		q.crowded = time.Time{}

@@ -29,7 +29,7 @@ func TestOverload(t *testing.T) {
 	second := r.must(PickInfo{}, "b")
 	r.refused(PickInfo{}, ErrFull) // it waits in the queue, and not at the door
 	r.refused(PickInfo{LocalOnly: true}, ErrBusy)
-	w, err := r.p.Wait(r.n, false, nil)
+	w, err := r.wait(false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestOverload(t *testing.T) {
 	if got := r.p.Room(r.n); got != Overloaded {
 		t.Errorf("room for %d while somebody waits", got)
 	}
-	third := r.must(PickInfo{Waiter: w}, "a")
+	third := r.gets(w, "a")
 	third.Taken()
 	r.n = r.n.Add(calmBefore)
 	if got := r.p.Room(r.n); got != Unbounded {

@@ -37,6 +37,6 @@ func (o *OwnReport) Read(p *Picker, now time.Time) (r Report, accepted float64) 
 	p.mu.noted.Store(false)
 	o.report, accepted = p.localReport(now), p.acceptedWork()
 	o.settled = accepted == 0 && o.report.Outstanding == 0 && o.report.Service == 0 && p.usual < settledBelow &&
-		p.ledger.young.n+p.ledger.held.n+p.queue.n == 0 && p.queue.crowded.IsZero()
+		p.ledger.young.n+p.ledger.held.n+p.queue.line.n == 0 && p.queue.crowded.IsZero()
 	return o.report, accepted
 }

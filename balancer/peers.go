@@ -24,6 +24,8 @@ type peerApp struct {
 	fullUntil  time.Time // it has refused connections, and is not asked before
 	turn       float64   // for PolicyRoundRobin
 	flow       flow
+	gate       peerGate
+	failures   failures
 }
 
 // flow is what this node has going on with a peer.
@@ -39,6 +41,9 @@ func (p *peerApp) update(r Report, at time.Time, clusterMean float64) {
 	if r.Ready == 0 {
 		p.mean, p.since = 0, time.Time{}
 		return
+	}
+	if r.Outstanding+r.Long < r.Ready { // a worker is idle
+		p.gate.shutUntil = time.Time{}
 	}
 	p.others = max(float64(r.Outstanding-p.flow.own), 0)
 	perWorker := p.others / float64(r.Ready)
@@ -106,6 +111,17 @@ type peerSet struct {
 }
 
 func newPeerSet() peerSet { return peerSet{byName: make(map[string]*peerApp)} }
+
+// serving yields the peers that serve the app and are heard.
+func (s *peerSet) serving(yield func(*peerApp) bool) {
+	for _, list := range [...][]*peerApp{s.near, s.far} {
+		for _, p := range list {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
 
 // arrange fills the slices anew: a peer came or went, began or ceased to serve or to be heard.
 func (s *peerSet) arrange(self Node) {

@@ -17,18 +17,20 @@ type Picker struct {
 	totals *totals
 	used   placing
 
-	mu       notingMutex // guards all below
-	set      Settings
-	policy   policy
-	ledger   ledger
-	peers    peerSet
-	queue    queue
-	record   record
-	view     view // of the present pick
-	turns    turns
-	usual    float64       // smoothed short connections per worker of this node, as of its reports
-	changed  chan struct{} // closed at the next change, nil while nobody waits
-	onChange func()        // called at the next change; may be nil
+	mu     notingMutex // guards all below
+	set    Settings
+	policy policy
+	ledger ledger
+	peers  peerSet
+	queue  queue
+	record record
+	view   view // of the present pick
+	turns  turns
+	picks  uint64 // that have found a target
+	// mayHaveSuspects spares the picks of an app without failures a walk over its targets.
+	mayHaveSuspects bool
+	usual           float64       // smoothed short connections per worker of this node, as of its reports
+	changed         chan struct{} // closed at the next change, nil while nobody waits
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {
@@ -56,50 +58,74 @@ func (p *Picker) Settings() Settings {
 	return p.set
 }
 
-// Pick chooses a target and claims it. Errors: ErrNoTarget, ErrBusy, ErrFull.
+// Pick chooses a target and claims it, for a client that cannot wait; others use Next. Errors: ErrNoTarget, ErrBusy, ErrFull.
 func (p *Picker) Pick(info PickInfo) (PickResult, error) {
+	p.notePlacing(info)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pick(info)
+}
+
+func (p *Picker) notePlacing(info PickInfo) {
 	if !info.LocalOnly {
 		p.totals.placing.note(info.Now)
 	}
 	p.used.note(info.Now)
-	p.mu.Lock()
-	defer p.mu.Unlock()
+}
+
+func (p *Picker) pick(info PickInfo) (PickResult, error) {
 	p.ledger.begin(info.Now)
 	p.ledger.age(info.Now)
-	if info.Waiter != nil {
-		info.Waiter.called = false
-	}
+	p.queue.endOverload(info.Now)
 	look := p.record.open()
 	var w *workerState
 	var peer *peerApp
 	var err error
 	if info.Belongs != nil {
 		p.view.begin(p, info, look)
+		p.view.gated, p.view.suspects = false, false // its own worker has its session
 		w, peer, err = p.view.belongs(&p.ledger)
 	}
 	if w == nil && peer == nil && err == nil {
 		w, peer, err = p.decide(info, look)
 	}
 	if err != nil {
-		if info.Waiter == nil { // who waits asks again and again
+		if info.attempt == nil || !info.attempt.HasWaited() { // a client that waits asks again and again
 			p.record.keep()
 		}
 		return PickResult{}, err
 	}
 	p.record.keep()
 	p.policy.chosen(&p.view, peer)
-	if info.Waiter != nil && info.Waiter.in {
-		p.queue.placed(p.set.waitInLine(p.view.over, p.view.median), info.Now)
-	}
-	p.served(info.Waiter)
+	p.picks++
 	p.totals.taken.Add(1)
+	var c *claim
 	if peer == nil {
-		look.Target = Target{KindWorker, w.ID}
-		return p.result(p.ledger.claimWorker(w, info.Now, !info.LocalOnly, p.set.concurrency())), nil
+		c = p.ledger.claimWorker(w, info.Now, !info.LocalOnly, p.set.concurrency())
+	} else {
+		p.totals.forwarded.Add(1)
+		c = p.ledger.claimPeer(peer, p.links.sent(peer.name, info.Now), info.Now)
 	}
-	look.Target = Target{KindPeer, peer.name}
-	p.totals.forwarded.Add(1)
-	return p.result(p.ledger.claimPeer(peer, p.links.sent(peer.name, info.Now), info.Now)), nil
+	if look.Target = c.target; info.Request {
+		return p.claimRequest(c), nil
+	}
+	return p.result(c), nil
+}
+
+// claimRequest passes the claim of a request through its target's gate.
+func (p *Picker) claimRequest(c *claim) PickResult {
+	v, r := &p.view, p.result(c)
+	if c.peer != nil {
+		v.passPeerGate(c)
+	} else {
+		v.passWorkerGate(c)
+	}
+	if f := c.failures(); v.suspects && f.suspect {
+		c.flags.probe, f.probedAt = true, v.info.Now
+	}
+	r.Gated, r.HideFailure = v.gated, c.flags.probe && v.info.Repeatable
+	r.WantsReceipt = c.flags.marked && (c.peer != nil || c.worker.gate.loop.cost > 0)
+	return r
 }
 
 // decide chooses a worker here, or a peer, and notes in look how that came about. It changes nothing that a later pick depends on.
@@ -116,7 +142,7 @@ func (p *Picker) decide(info PickInfo, look *Decision) (*workerState, *peerApp, 
 		peer = p.policy.peer(v)
 	}
 	switch {
-	case v.here == nil && peer == nil && v.full:
+	case v.here == nil && peer == nil && v.full, v.waitsForBetter(peer):
 		look.Why = WhyFull
 		return nil, nil, ErrFull
 	case v.here == nil && peer == nil && here.stalled:
@@ -126,7 +152,7 @@ func (p *Picker) decide(info PickInfo, look *Decision) (*workerState, *peerApp, 
 		look.Why = WhyNobody
 		return nil, nil, ErrNoTarget
 	}
-	peer, err := p.patient(v, peer)
+	peer, err := p.keepOrder(v, peer)
 	if err == nil && peer == nil && v.here.full() {
 		look.Why = WhyBlocked
 		err = v.busy() // it will take something in a moment, or count as stalled
@@ -142,12 +168,15 @@ func (v *view) begin(p *Picker, info PickInfo, look *Decision) {
 	ramp := p.set.ramp(l.since, info.Now)
 	*v = view{info: info, set: &p.set, links: p.links, peers: &p.peers, signs: signs{whole: ramp == 1, over: !info.LocalOnly && p.queue.overloaded(&p.set, info.Now)}, median: p.peers.median(service), hop: p.links.hop(),
 		door: l.door, look: look, scratch: v.scratch}
-	v.rand = info.Rand
+	v.rand, v.info.Repeatable = info.Rand, info.Repeatable && !p.set.NoRetry
 	v.decide()
+	// A request for one side of a canary does not wait in the line, where it would hold up those for the other side.
+	v.gated = info.Request && !info.Ungated && v.meant == AnySide && p.set.hasGates()
+	v.suspects, v.picks = info.Request && p.heedsSuspects(!info.LocalOnly) && p.set.leastLoad(), p.picks
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
 	look.At, look.Client, look.Policy = info.Now, info.Client, p.set.Policy
 	look.Median, look.Hop, look.Margin, look.ZoneMargin = v.median, v.hop, v.times(p.set.Margin), v.times(p.set.ZoneMargin)
-	look.Waiting, look.Peers = p.queue.n, len(p.peers.near)+len(p.peers.far)
+	look.Waiting, look.Peers = p.queue.line.n, len(p.peers.near)+len(p.peers.far)
 }
 
 // own is this node as a candidate.
@@ -156,6 +185,8 @@ func (v *view) own(here local) Candidate {
 	switch {
 	case here.best != nil && here.rank == rankHung:
 		c.State = StateHung
+	case here.best != nil && here.rank == rankSuspect:
+		c.State = StateSuspect
 	case here.best != nil:
 	case here.limited:
 		c.State = StateFull
@@ -223,6 +254,8 @@ func (p *Picker) release(c *claim, d DoneInfo) {
 		return
 	}
 	switch {
+	case c.peer != nil && d.Busy:
+		c.peer.gate.noteDeclined(d.Now)
 	case c.peer == nil || !c.flags.pending:
 	case d.Failed:
 		p.links.eject(c.target.ID, c.answers, d.Now)
@@ -314,10 +347,10 @@ func (p *Picker) localReport(now time.Time) Report {
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(), Service: p.ledger.service.measured(now)}
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
 	switch {
-	case p.queue.overloaded(&p.set, now):
-		r.Outstanding += p.queue.n
-	case p.queue.n > 0:
-		r.Outstanding += min(p.queue.n, p.ledger.room(p.set.MaxConnections))
+	case p.queue.overloaded(&p.set, now), p.queue.line.n > 0 && p.queue.line.first.held:
+		r.Outstanding += p.queue.line.n
+	case p.queue.line.n > 0:
+		r.Outstanding += min(p.queue.line.n, p.ledger.room(p.set.MaxConnections))
 	}
 	return r
 }
@@ -357,9 +390,8 @@ func (p *Picker) Elsewhere() bool {
 	return len(p.peers.near)+len(p.peers.far) > 0
 }
 
-// Changed returns a channel that is closed at the next change that may make a difference to a waiting caller: a worker became
-// ready, took a connection or finished one, or a peer became ready or was heard again. An ejection that ends makes no change: look again
-// now and then.
+// Changed returns a channel that is closed at the next change: a worker became ready, took a connection or finished one, or a peer
+// became ready or was heard again. It is for watchers, such as a drain; clients wait with Next.
 func (p *Picker) Changed() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -369,28 +401,17 @@ func (p *Picker) Changed() <-chan struct{} {
 	return p.changed
 }
 
-// OnChange is Picker.Changed for one caller without a goroutine: the next change calls f, once. f must not block, nor call the picker.
-func (p *Picker) OnChange(f func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.onChange = f
-}
-
 func (p *Picker) wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.notify()
 }
 
-// notify wakes whoever waits on Changed, and the first in the queue. The lock is held.
+// notify wakes whoever waits on Changed, and the clients whose turn it may be. The lock is held.
 func (p *Picker) notify() {
 	if p.changed != nil {
 		close(p.changed)
 		p.changed = nil
 	}
-	if f := p.onChange; f != nil {
-		p.onChange = nil
-		f()
-	}
-	p.queue.wake()
+	p.queue.wakeAll()
 }

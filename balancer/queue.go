@@ -2,34 +2,158 @@ package balancer
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 )
 
-// Waiter is the place of a connection in the queue of its app at this node. Wait for C, then pick with it.
-type Waiter struct {
-	// C says that there may be room now; nil for one that is called.
-	C <-chan struct{}
+// queue holds all clients of an app that wait on this server. Of the first two lanes only the next client is woken, and it wakes
+// the one after it when it leaves.
+type queue struct {
+	line      lane // clients of this server that wait for room
+	forwarded lane // clients of peers that wait for a worker here
+	apart     lane // clients that wait for a ready worker, or for their own; a change wakes them all
 
-	c          chan struct{} // one place
-	call       func()
-	called     bool // since it last picked
-	since      time.Time
-	in         bool
-	prev, next *Waiter
+	backlog backlog
+	begun   time.Time // since when the line is not empty
+	lately  float64   // placedIn, as of moved
+	moved   time.Time // when the last one was placed
+	crowded time.Time // when the workers were last overloaded; zero = long ago
+	became  Waits     // without those who wait now
 }
 
-// Since is when it came.
-func (w *Waiter) Since() time.Time { return w.since }
-
-// queue holds the connections that wait for room, in the order in which they came. Whoever is placed wakes the next.
-type queue struct {
-	first, last *Waiter
+// lane is a list of attempts in the order of their Came.
+type lane struct {
+	first, last *Attempt
 	n           int
-	begun       time.Time // since when somebody waits
-	lately      float64   // placedIn, as of moved
-	moved       time.Time // when the last one was placed
-	crowded     time.Time // when the workers were last overloaded; zero = long ago
-	became      Waits     // without those who wait now
+}
+
+// insert searches from the nearer end: most attempts are the newest, and one that returns from a peer is among the oldest.
+func (l *lane) insert(a *Attempt) {
+	prev := l.last
+	if l.n > 0 && a.Came.Sub(l.first.Came) < l.last.Came.Sub(a.Came) {
+		prev = nil
+		for o := l.first; o != nil && !o.Came.After(a.Came); o = o.next {
+			prev = o
+		}
+	}
+	for prev != nil && prev.Came.After(a.Came) {
+		prev = prev.prev
+	}
+	if a.lane, a.prev = l, prev; prev == nil {
+		a.next, l.first = l.first, a
+	} else {
+		a.next, prev.next = prev.next, a
+	}
+	if a.next == nil {
+		l.last = a
+	} else {
+		a.next.prev = a
+	}
+	l.n++
+}
+
+func (l *lane) remove(a *Attempt) {
+	if a.prev == nil {
+		l.first = a.next
+	} else {
+		a.prev.next = a.next
+	}
+	if a.next == nil {
+		l.last = a.prev
+	} else {
+		a.next.prev = a.prev
+	}
+	a.lane, a.prev, a.next = nil, nil, nil
+	l.n--
+}
+
+// enqueue moves an attempt into a lane.
+func (p *Picker) enqueue(a *Attempt, l *lane) {
+	if a.lane == l {
+		return
+	}
+	p.dequeue(a)
+	if l.insert(a); l == &p.queue.line {
+		p.totals.waiting.Add(1)
+	}
+}
+
+// dequeue ends the wait of an attempt, if it waits, and lets the next one look.
+func (p *Picker) dequeue(a *Attempt) {
+	l := a.lane
+	if l == nil {
+		return
+	}
+	if l.remove(a); l == &p.queue.line {
+		p.totals.waiting.Add(-1)
+	}
+	if l != &p.queue.apart {
+		p.queue.wakeNext()
+	}
+}
+
+// nextInLine is the attempt that gets the next free place, or nil.
+func (q *queue) nextInLine() *Attempt {
+	if q.backlog.newestFirst {
+		return q.line.last
+	}
+	return q.line.first
+}
+
+// isBeforeLine reports whether an attempt outside the line comes before all that are in it.
+func (q *queue) isBeforeLine(a *Attempt) bool {
+	next := q.nextInLine()
+	return next == nil || a.Came.Before(next.Came) != q.backlog.newestFirst
+}
+
+// wakeNext lets the next client of this server and the next of a peer look for room, in their order.
+func (q *queue) wakeNext() {
+	if a := q.forwarded.first; a != nil && q.isBeforeLine(a) {
+		a.wakeOnce()
+	}
+	q.nextInLine().wakeOnce()
+	q.forwarded.first.wakeOnce()
+}
+
+// wakeAll follows a change that may have brought room or a worker.
+func (q *queue) wakeAll() {
+	for a := q.apart.first; a != nil; a = q.apart.first {
+		q.apart.remove(a) // so the next change does not walk over it again
+		a.wakeOnce()
+	}
+	q.wakeNext()
+}
+
+func (a *Attempt) wakeOnce() {
+	if a != nil && !a.woken && a.wake != nil {
+		a.woken = true
+		a.wake()
+	}
+}
+
+// Bounds of how often the next client looks by itself.
+const (
+	lookMin = time.Millisecond
+	lookMax = 100 * time.Millisecond
+)
+
+// lookIn is when an attempt in an ordered lane looks by itself. Time alone can bring room, so the next one does so often.
+func (p *Picker) lookIn(a *Attempt, now time.Time) time.Duration {
+	switch q := &p.queue; {
+	case a == q.forwarded.first, a == q.nextInLine() && a.held:
+		return PeerHold / 2
+	case a == q.nextInLine():
+		return min(max(p.peers.median(p.ledger.service.measured(now))/refusedSteps, lookMin), lookMax)
+	case a.held:
+		return p.set.shortWait() // an overload may have begun
+	}
+	return math.MaxInt64
+}
+
+// admits reports whether the line takes another attempt.
+func (p *Picker) admits(a *Attempt, now time.Time) bool {
+	q := &p.queue
+	return q.line.n < p.set.Queue && (a.held || !q.stands(&p.set, p.peers.median(p.ledger.service.measured(now)), now))
 }
 
 // Waits are what became of connections that found no room (counts).
@@ -50,37 +174,19 @@ func (w *Waits) lost(now time.Time) {
 	w.Last = now
 }
 
-// Wait takes a connection into the queue; front puts it before all others, because it had its turn already. call is called when there may be room, once until it picks
-// again and also before Wait returns, and must neither block nor come back here; nil = C says so. Error: ErrQueueFull.
-func (p *Picker) Wait(now time.Time, front bool, call func()) (*Waiter, error) {
+func (p *Picker) countLost(ofApp *uint64, ofAll *atomic.Uint64, now time.Time) {
+	*ofApp++
+	ofAll.Add(1)
+	p.queue.became.lost(now)
+}
+
+// Waits tells how many connections wait, and what became of others.
+func (p *Picker) Waits() Waits {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	q := &p.queue
-	if !front && (q.n >= p.set.Queue || q.stands(&p.set, p.peers.median(p.ledger.service.measured(now)), now)) {
-		q.became.Refused++
-		q.became.lost(now)
-		p.totals.refused.Add(1)
-		return nil, ErrQueueFull
-	}
-	w := &Waiter{call: call, since: now, in: true}
-	if call == nil {
-		w.c = make(chan struct{}, 1)
-		w.C = w.c
-	}
-	switch {
-	case q.first == nil:
-		q.first, q.last, q.begun = w, w, now
-	case front:
-		w.next, q.first.prev, q.first = q.first, w, w
-	default:
-		w.prev, q.last.next, q.last = q.last, w, w
-	}
-	q.n++
-	p.totals.waiting.Add(1)
-	if q.first == w {
-		q.wake() // what it waits for may have come meanwhile
-	}
-	return w, nil
+	out := p.queue.became
+	out.Waiting = p.queue.line.n
+	return out
 }
 
 // A rush may wait for as long as the settings say. A queue that does not empty is another matter: more come than are served, and however long they wait, as many
@@ -103,157 +209,26 @@ func (s *Settings) waitInLine(overloaded bool, service time.Duration) time.Durat
 // stands reports whether the queue stands, and who joins it would wait for longer than waitInLine allows: more wait than were placed in that time.
 func (q *queue) stands(set *Settings, service time.Duration, now time.Time) bool {
 	limit := set.waitInLine(q.overloaded(set, now), service)
-	return q.first != nil && now.Sub(q.begun) >= max(standAfter, standTimes*set.QueueTimeout, limit) && float64(q.n) > q.placedIn(limit, now)
+	return q.line.n > 0 && now.Sub(q.begun) >= max(standAfter, standTimes*set.QueueTimeout, limit) && float64(q.line.n) > q.placedIn(limit, now)
 }
 
-// placed notes that one of those who wait was.
-func (q *queue) placed(limit time.Duration, now time.Time) {
+// movingDeadline lets a client wait beyond the default QueueTimeout while the line moves, so that a burst is served whole. The rule
+// for a line that stands keeps that from lasting.
+func (q *queue) movingDeadline(set *Settings, came, now time.Time) time.Time {
+	step := set.QueueTimeout / standShare
+	if set.BurstTimeout <= set.QueueTimeout || now.Sub(q.moved) >= step || now.Sub(came) >= set.BurstTimeout {
+		return time.Time{}
+	}
+	return now.Add(step)
+}
+
+// notePlaced notes that a client of the line has a target.
+func (q *queue) notePlaced(limit time.Duration, now time.Time) {
+	q.backlog.size--
 	q.lately, q.moved = q.placedIn(limit, now)+1, now
 }
 
 // placedIn is how many of those who waited were placed within the limit, fading.
 func (q *queue) placedIn(limit time.Duration, now time.Time) float64 {
 	return q.lately * math.Exp(-float64(now.Sub(q.moved))/float64(limit))
-}
-
-// Again is when the first in the queue should look again by itself, from now on: a peer that was full may have room by then.
-func (p *Picker) Again(now time.Time) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return min(max(p.peers.median(p.ledger.service.measured(now))/refusedSteps, lookMin), lookMax)
-}
-
-// Bounds of Again.
-const (
-	lookMin = time.Millisecond
-	lookMax = 100 * time.Millisecond
-)
-
-// Leave takes a connection out of the queue that waits no longer.
-func (p *Picker) Leave(w *Waiter, timedOut bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !w.in {
-		return
-	}
-	if timedOut {
-		p.queue.became.TimedOut++
-		p.queue.became.lost(w.since.Add(p.set.QueueTimeout))
-		p.totals.timedOut.Add(1)
-	}
-	p.served(w)
-}
-
-// served ends a connection's wait, if it has one, and lets the next look.
-func (p *Picker) served(w *Waiter) {
-	if w == nil || !w.in {
-		return
-	}
-	p.queue.remove(w)
-	p.totals.waiting.Add(-1)
-	p.queue.wake()
-}
-
-// Waits tells how many connections wait, and what became of others.
-func (p *Picker) Waits() Waits {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	out := p.queue.became
-	out.Waiting = p.queue.n
-	return out
-}
-
-func (q *queue) remove(w *Waiter) {
-	if w.prev == nil {
-		q.first = w.next
-	} else {
-		w.prev.next = w.next
-	}
-	if w.next == nil {
-		q.last = w.prev
-	} else {
-		w.next.prev = w.prev
-	}
-	w.prev, w.next, w.in = nil, nil, false
-	q.n--
-}
-
-// wake lets the first look whether there is room.
-func (q *queue) wake() {
-	switch w := q.first; {
-	case w == nil || w.called:
-	case w.call != nil:
-		w.called = true
-		w.call()
-	default:
-		select {
-		case w.c <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// patient decides whether the connection takes what is there, or waits: behind others that wait already, or for a faster node than the one
-// that has room. A slow one is worth its while only when the queue is so long that its turn would come later (Lin and Kumar, "Optimal
-// Control of a Queueing System with Two Heterogeneous Servers", IEEE TAC 1984).
-func (p *Picker) patient(v *view, peer *peerApp) (*peerApp, error) {
-	if p.set.MaxConnections == 0 && !v.over || v.info.LocalOnly {
-		return peer, nil
-	}
-	ahead, waited := 0, time.Duration(0)
-	if w := v.info.Waiter; w != nil {
-		waited = v.info.Now.Sub(w.since)
-		for ; w.prev != nil; w = w.prev {
-			ahead++
-		}
-	} else {
-		ahead = p.queue.n
-	}
-	own := v.self.Service
-	if peer != nil {
-		own = peer.report.Service
-	}
-	service := smoothService(own, v.median)
-	if _, ok := p.policy.(leastLoad); ok && service > v.median {
-		if f := v.fastest(); f != nil && ahead == 0 {
-			v.look.Why = WhyCheaperThere
-			return f, nil
-		}
-		wait, any := v.turnOf(ahead, service)
-		switch {
-		case any && wait+v.median < service && waited+v.median < service:
-			v.look.Why = WhyFaster
-			return nil, ErrFull
-		case any:
-			return peer, nil
-		}
-	}
-	if ahead > 0 {
-		v.look.Why = WhyLine
-		return nil, ErrFull
-	}
-	return peer, nil
-}
-
-// turnOf is how long the connection behind so many others is expected to wait for a node that is faster than the given service time; false means
-// that there is none.
-func (v *view) turnOf(ahead int, slow time.Duration) (time.Duration, bool) {
-	rate := 0.0 // ends of connections per nanosecond
-	add := func(workers float64, own time.Duration) {
-		if s := smoothService(own, v.median); float64(s)*serviceBand < float64(slow) {
-			rate += workers * float64(v.set.concurrency()) / float64(s)
-		}
-	}
-	add(v.self.Workers, v.self.Service)
-	for _, list := range [][]*peerApp{v.peers.near, v.peers.far} {
-		for _, p := range list {
-			if s := v.state(p, false); s == StateFree || s == StateFull {
-				add(v.load(p).Workers, p.report.Service)
-			}
-		}
-	}
-	if rate == 0 {
-		return 0, false
-	}
-	return time.Duration(float64(ahead+1) / rate), true
 }

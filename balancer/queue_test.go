@@ -8,16 +8,73 @@ import (
 
 func limited(n int) Settings {
 	s := DefaultSettings()
-	s.MaxConnections, s.Queue = n, 2
+	s.MaxConnections, s.Queue, s.BurstTimeout = n, 2, 0
 	return s
 }
 
-func signalled(w *Waiter) bool {
-	select {
-	case <-w.C:
-		return true
-	default:
-		return false
+// waiter is a client that may wait.
+type waiter struct {
+	Attempt
+	info          PickInfo
+	called, comes bool
+}
+
+func (w *waiter) WakeFunc() func()     { return func() { w.called = true } }
+func (w *waiter) IsWorkerComing() bool { return w.comes }
+
+func signalled(w *waiter) bool {
+	defer func() { w.called = false }()
+	return w.called
+}
+
+func (r *rig) newWaiter(info PickInfo) *waiter {
+	return &waiter{Attempt: Attempt{Came: r.n, Deadline: r.n.Add(Patience), Forwarded: info.LocalOnly}, info: info}
+}
+
+func (r *rig) next(w *waiter) Step {
+	w.info.Now, w.called = r.n, false
+	return r.p.Next(&w.Attempt, w, w.info)
+}
+
+// wait has a new client wait. again makes it one that has had its turn, and was refused by its target.
+func (r *rig) wait(again bool) (*waiter, error) {
+	r.t.Helper()
+	w := r.newWaiter(PickInfo{})
+	if again {
+		w.Came, w.Queued = start.Add(-time.Second), true
+	}
+	step := r.next(w)
+	switch {
+	case step.Err == nil:
+		r.t.Fatalf("%s has room", step.Claim.Target.ID)
+	case !step.Waits():
+		return nil, step.Err
+	}
+	return w, nil
+}
+
+func (r *rig) gets(w *waiter, want string) PickResult {
+	r.t.Helper()
+	step := r.next(w)
+	if step.Err != nil || step.Claim.Target.ID != want {
+		r.t.Fatalf("picked %q, %v; want %q", step.Claim.Target.ID, step.Err, want)
+	}
+	return step.Claim
+}
+
+func (r *rig) waitsOn(w *waiter, why error) {
+	r.t.Helper()
+	if step := r.next(w); !step.Waits() || !errors.Is(step.Err, why) {
+		r.t.Fatalf("got %+v, want a wait because of %v", step, why)
+	}
+}
+
+// timesOut lets the deadline of a client pass.
+func (r *rig) timesOut(w *waiter) {
+	r.t.Helper()
+	r.n = w.Deadline
+	if step := r.next(w); step.Waits() || !errors.Is(step.Err, ErrFull) {
+		r.t.Fatalf("got %+v, want a refusal", step)
 	}
 }
 
@@ -45,9 +102,9 @@ func TestQueueThatStandsIsKeptShort(t *testing.T) {
 	s.Queue, s.QueueTimeout = 1000, time.Second
 	r.p.Configure(s)
 	has := r.must(PickInfo{}, "w")
-	var line []*Waiter
+	var line []*waiter
 	join := func() error {
-		w, err := r.p.Wait(r.n, false, nil)
+		w, err := r.wait(false)
 		if err == nil {
 			line = append(line, w)
 		}
@@ -63,16 +120,16 @@ func TestQueueThatStandsIsKeptShort(t *testing.T) {
 	if err := join(); !errors.Is(err, ErrQueueFull) {
 		t.Errorf("nobody was served for %v: %v", r.n.Sub(start), err)
 	}
-	again, err := r.p.Wait(r.n, true, nil)
+	again, err := r.wait(true)
 	if err != nil {
 		t.Fatalf("who had its turn may wait on: %v", err)
 	}
-	r.p.Leave(again, false)
+	r.p.Leave(&again.Attempt)
 	serve := func(n int) {
 		for _, w := range line[:n] {
 			has.Done(DoneInfo{Now: r.n})
 			r.n = r.n.Add(20 * ms)
-			has = r.must(PickInfo{Waiter: w}, "w")
+			has = r.gets(w, "w")
 		}
 		line = line[n:]
 	}
@@ -93,9 +150,9 @@ func TestQueueOfASlowWorker(t *testing.T) {
 	s.Queue, s.QueueTimeout = 1000, time.Minute
 	r.p.Configure(s)
 	has := r.must(PickInfo{}, "w")
-	var next *Waiter
+	var next *waiter
 	for range 20 {
-		w, err := r.p.Wait(r.n, false, nil)
+		w, err := r.wait(false)
 		if err != nil {
 			t.Fatalf("after %v: %v", r.n.Sub(start), err)
 		}
@@ -105,7 +162,7 @@ func TestQueueOfASlowWorker(t *testing.T) {
 		}
 		r.n = r.n.Add(10 * time.Second)
 		has.Done(DoneInfo{Now: r.n})
-		has = r.must(PickInfo{Waiter: next}, "w")
+		has = r.gets(next, "w")
 		next = w
 	}
 }
@@ -189,19 +246,18 @@ func TestQueue(t *testing.T) {
 	r := newRig(t, Worker{ID: "w1"})
 	r.p.Configure(limited(1))
 	x := r.must(PickInfo{}, "w1")
-	wait := func(front bool) *Waiter {
+	wait := func(front bool) *waiter {
 		t.Helper()
-		w, err := r.p.Wait(r.n, front, nil)
+		w, err := r.wait(front)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return w
 	}
 	first, second := wait(false), wait(false)
-	if _, err := r.p.Wait(r.n, false, nil); !errors.Is(err, ErrQueueFull) {
+	if _, err := r.wait(false); !errors.Is(err, ErrQueueFull) {
 		t.Errorf("a third in a queue of two: %v", err)
 	}
-	signalled(first) // it may look at once
 	if got := r.p.Local(r.n); got.Outstanding != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -213,17 +269,19 @@ func TestQueue(t *testing.T) {
 		t.Errorf("%+v, want what is free to be theirs who wait", got)
 	}
 	r.refused(PickInfo{}, ErrFull) // nobody overtakes
-	r.refused(PickInfo{Waiter: second}, ErrFull)
-	x = r.must(PickInfo{Waiter: first}, "w1")
+	r.waitsOn(second, ErrFull)
+	x = r.gets(first, "w1")
 	if !signalled(second) {
 		t.Error("the next one is to look")
 	}
 	again := wait(true) // the first was refused by what it was given to
 	x.Done(DoneInfo{Now: r.n})
-	r.refused(PickInfo{Waiter: second}, ErrFull)
-	r.must(PickInfo{Waiter: again}, "w1").Done(DoneInfo{Now: r.n})
-	r.p.Leave(second, true)
-	r.p.Leave(second, true)
+	r.waitsOn(second, ErrFull)
+	r.gets(again, "w1").Done(DoneInfo{Now: r.n})
+	x = r.must(PickInfo{LocalOnly: true}, "w1")
+	r.timesOut(second)
+	r.p.Leave(&second.Attempt)
+	x.Done(DoneInfo{Now: r.n})
 	if got, want := r.b.Waits(), (Waits{Refused: 1, TimedOut: 1}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
@@ -239,7 +297,7 @@ func TestAReportEndsTheWait(t *testing.T) {
 	r.p.Configure(limited(1))
 	r.b.SetLink("b", true)
 	r.p.SetReport("b", Report{Ready: 1, Outstanding: 1}, r.n)
-	w, err := r.p.Wait(r.n, false, nil)
+	w, err := r.wait(false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -252,7 +310,7 @@ func TestAReportEndsTheWait(t *testing.T) {
 	if !signalled(w) {
 		t.Error("the peer has room")
 	}
-	r.must(PickInfo{Waiter: w}, "b").Done(DoneInfo{Now: r.n})
+	r.gets(w, "b").Done(DoneInfo{Now: r.n})
 	r.settled()
 }
 
@@ -269,7 +327,7 @@ func TestWaitForFaster(t *testing.T) {
 	r.p.SetReport("b", Report{Ready: 1, Outstanding: 1, Service: 10 * ms}, r.n)
 	r.p.SetReport("slow", Report{Ready: 1, Service: 100 * ms}, r.n)
 	x := r.must(PickInfo{}, "w1")
-	var line []*Waiter
+	var line []*waiter
 	var slow PickResult
 	for len(line) < 50 {
 		y, err := r.pick(PickInfo{})
@@ -279,7 +337,7 @@ func TestWaitForFaster(t *testing.T) {
 			}
 			break
 		}
-		w, err := r.p.Wait(r.n, false, nil)
+		w, err := r.wait(false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -289,13 +347,13 @@ func TestWaitForFaster(t *testing.T) {
 		t.Errorf("the slow one had its first connection with %d waiting", n)
 	}
 	slow.Done(DoneInfo{Now: r.n})
-	r.refused(PickInfo{Waiter: line[0]}, ErrFull)
+	r.waitsOn(line[0], ErrFull)
 	r.n = r.n.Add(95 * time.Millisecond) // nothing ended all that time
 	r.p.SetReport("slow", Report{Ready: 1, Service: 100 * ms}, r.n)
 	r.p.SetReport("b", Report{Ready: 1, Outstanding: 1, Service: 10 * ms}, r.n)
-	r.must(PickInfo{Waiter: line[0]}, "slow")
+	r.gets(line[0], "slow")
 	x.Done(DoneInfo{Now: r.n})
-	r.must(PickInfo{Waiter: line[1]}, "w1")
+	r.gets(line[1], "w1")
 }
 
 func TestRecentLossesEndAfterAQuietMinute(t *testing.T) {

@@ -24,8 +24,8 @@ func (p *Picker) SetReport(peer string, r Report, now time.Time) (settled bool) 
 	switch {
 	case p.peers.set(s, r, now, p.clusterMean, p.links.facts()):
 		p.notify()
-	case p.queue.n > 0 && s.report.Outstanding+s.report.Long < s.report.Ready*p.set.MaxConnections:
-		p.queue.wake()
+	case p.queue.line.n > 0 && s.report.Outstanding+s.report.Long < s.report.Ready*max(p.set.MaxConnections, 1):
+		p.queue.wakeNext()
 	}
 	return s.settled()
 }

@@ -34,6 +34,12 @@ type Settings struct {
 	Queue int
 	// QueueTimeout is how long each of them may wait.
 	QueueTimeout time.Duration
+	// BurstTimeout is how long a client may wait in a burst. It is QueueTimeout if the app has set that.
+	BurstTimeout time.Duration
+	// NoRetry forbids giving a request to a second target after the first may have read it.
+	NoRetry bool
+	// Rolling tells that a rollout is open. It judges a release by its answers, so suspects keep getting the requests that can be repeated.
+	Rolling bool
 	// Trial is a release that has a share of the connections.
 	Trial Trial
 }
@@ -45,12 +51,13 @@ const (
 	DefaultZoneMargin   = 1
 	DefaultQueue        = 16384 // five seconds at three thousand a second
 	DefaultQueueTimeout = 5 * time.Second
+	DefaultBurstTimeout = time.Minute
 )
 
 // DefaultSettings are the settings of an app that says nothing.
 func DefaultSettings() Settings {
 	return Settings{Policy: PolicyLeastLoad, Draws: DefaultDraws, Margin: DefaultMargin, ZoneMargin: DefaultZoneMargin,
-		Queue: DefaultQueue, QueueTimeout: DefaultQueueTimeout}
+		Queue: DefaultQueue, QueueTimeout: DefaultQueueTimeout, BurstTimeout: DefaultBurstTimeout}
 }
 
 // tiedFor is how long a client waits for its own worker when that one takes nothing, with PolicyHash: what the worker knows of it is worth a wait. It is
@@ -59,6 +66,12 @@ const tiedFor = 4 * time.Second
 
 // waits tells that some clients have a worker of their own, and wait for it while it is busy.
 func (s *Settings) waits() bool { return s.Homes || s.tied() }
+
+// leastLoad tells that the policy is the default one.
+func (s *Settings) leastLoad() bool { return policyOf(s.Policy) == leastLoad{} }
+
+// hasGates tells that requests wait in the queue while workers are busy. Explicit policies and limits decide by themselves.
+func (s *Settings) hasGates() bool { return s.MaxConnections == 0 && s.Queue > 0 && s.leastLoad() }
 
 // tied tells that clients have a worker of their own.
 func (s *Settings) tied() bool { return s.Policy == PolicyHash }

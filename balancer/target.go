@@ -28,7 +28,6 @@ type PickInfo struct {
 	Client    netip.Addr // Client is the client's address, for PolicyHash; it may be unknown.
 	LocalOnly bool       // LocalOnly is set for a forwarded connection: it is never forwarded again.
 	Tried     []string   // Tried holds IDs of targets that have refused this connection; they are not chosen.
-	Waiter    *Waiter    // Waiter is the connection's place in the queue, if it has one.
 	// Belongs tells whether the client belongs to a target, a worker by its Name: that one is chosen while it can be. nil = to nobody.
 	Belongs func(Target) bool
 	// Patient tells that such a client can wait for a peer that is not heard at this moment: ErrBusy then.
@@ -37,12 +36,27 @@ type PickInfo struct {
 	Early bool
 	// Side is the release that the client is to stay with while one is on trial. With AnySide it is drawn.
 	Side Side
+	// Request is set for an HTTP request, whose answer is reported with PickResult.Answered.
+	Request bool
+	// Repeatable tells that the request can be given to another target if this one fails it.
+	Repeatable bool
+	// Ungated has a forwarded request go to a worker however busy it is: the peer would not wait and ask again.
+	Ungated bool
+
+	attempt *Attempt // nil for a client that cannot wait
 }
 
 // PickResult is a claimed target. The holder calls Taken when the target took the connection over, and Done exactly once when
 // the connection is over or the target did not take it; further calls of either do nothing.
 type PickResult struct {
 	Target Target
+	// Gated tells a peer that it may return the request if its workers are busy.
+	Gated bool
+	// WantsReceipt asks the target for a receipt, which is passed to Received. Call that at once if the target cannot give one.
+	WantsReceipt bool
+	// HideFailure tells that the target is a suspect, and that another one is to get the request if this one fails it.
+	HideFailure bool
+
 	picker *Picker
 	claim  *claim
 }
@@ -86,6 +100,7 @@ type DoneInfo struct {
 	Now     time.Time // Now is the moment of the end, on the same clock as PickInfo.Now.
 	Refused bool      // Refused means that the target never took the connection; its time says nothing about service.
 	Failed  bool      // Failed means that the target could not be reached at all: a peer is ejected at once.
+	Busy    bool      // Busy means that a peer has returned a request because its workers had no room.
 }
 
 // Worker is a local worker that may be chosen. Window is the number of connections that may be offered to it and not yet
@@ -111,11 +126,11 @@ type Report struct {
 // ErrNoTarget is returned when no worker and no peer can serve the app at this moment.
 var ErrNoTarget = errors.New("no worker is ready for this app, here or on any reachable peer")
 
-// ErrBusy is returned when workers are ready but none has room for another connection; wait on Picker.Changed.
+// ErrBusy is returned when workers are ready but none has room for another connection.
 var ErrBusy = errors.New("every worker of this app has its window full")
 
-// ErrFull is returned when every worker has as many connections as the app's settings allow, or when waiting for a faster one is expected
-// to take less time than the slow one that has room; wait in the queue (Picker.Wait).
+// ErrFull is returned when every worker has as many connections as the app's settings allow or has its gate closed, or when waiting for a faster one is expected
+// to take less time than the slow one that has room.
 var ErrFull = errors.New("every worker of this app has all the connections that it may have, or can serve")
 
 // ErrQueueFull is returned when no more connections may wait.

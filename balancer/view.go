@@ -26,9 +26,13 @@ type view struct {
 
 // signs are what is to be heeded at this moment.
 type signs struct {
-	whole bool // this node is past its slow start
-	full  bool // somebody was passed over who has all he may have
-	over  bool // the workers here are overloaded, and get no more than they take
+	whole    bool   // this node is past its slow start
+	full     bool   // somebody was passed over who has all he may have
+	gated    bool   // the request waits in the queue while the gates are closed
+	suspects bool   // suspects are avoided
+	picks    uint64 // of the picker so far
+	fullRank rank   // the lowest rank of the targets that are full
+	over     bool   // the workers here are overloaded, and get no more than they take
 }
 
 // scratch is what policies keep from one pick to the next, and what makes drawing cheap.
@@ -73,6 +77,8 @@ func (v *view) rankOf(p *peerApp) rank {
 	switch {
 	case p.report.Hung:
 		return rankHung
+	case v.avoids(&p.failures):
+		return max(rankSuspect, v.elsewhere(p))
 	case limit > 0 && p.estimate(v.info.Now, v.median)+float64(p.report.Long) >= float64(limit*p.report.Ready):
 		return max(rankSoft, v.elsewhere(p))
 	}
@@ -88,14 +94,34 @@ func (v *view) state(p *peerApp, last bool) State {
 		return StateTried
 	case !v.links.usable(p.name, v.info.Now, last):
 		return StateEjected
+	case v.gated && p.isClosed(v.info.Now):
+		return StateFull
 	}
 	return StateFree
 }
 
 func (v *view) usable(p *peerApp) bool {
 	s := v.state(p, false)
-	v.full = v.full || s == StateFull
+	if s == StateFull {
+		v.noteFull(v.rankOf(p))
+	}
 	return s == StateFree
+}
+
+// noteFull notes a target that was passed over because it has no room.
+func (v *view) noteFull(r rank) {
+	if !v.full || r < v.fullRank {
+		v.full, v.fullRank = true, r
+	}
+}
+
+// waitsForBetter reports whether a client is better off waiting for a full target than with the one that has room, nil = this node.
+func (v *view) waitsForBetter(peer *peerApp) bool {
+	r := v.rank
+	if peer != nil {
+		r = v.rankOf(peer)
+	}
+	return v.full && v.fullRank < r && (r == rankSuspect || r == rankHung && v.gated)
 }
 
 // few peers are all compared: so few nodes cannot herd, and a draw that is wasted on a slow or full one costs most there.
@@ -218,5 +244,5 @@ func (v *view) alone() bool { return len(v.peers.near)+len(v.peers.far) == 0 }
 
 // settle takes in what there is here.
 func (v *view) settle(here local) {
-	v.here, v.rank, v.full = here.best, max(here.rank, v.elsewhere(nil)), here.limited
+	v.here, v.rank = here.best, max(here.rank, v.elsewhere(nil))
 }

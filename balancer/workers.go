@@ -22,6 +22,8 @@ type workerState struct {
 	lastUse uint64
 	served  int // connections that have told something of service (count)
 
+	gate     workerGate
+	failures failures
 	direct   direct    // what it accepted by itself
 	since    time.Time // when it became ready
 	ended    time.Time // when it last ended a connection
@@ -95,7 +97,7 @@ func (l *ledger) state(id string) *workerState {
 
 // forget drops a worker that is neither ready nor in use, and reports nothing.
 func (l *ledger) forget(w *workerState) {
-	if !w.ready && !w.direct.reports && w.load() == 0 && w.ending == 0 {
+	if !w.ready && !w.direct.reports && w.gate.loop.cost == 0 && w.load() == 0 && w.ending == 0 {
 		delete(l.workers, w.ID)
 	}
 }
@@ -115,8 +117,11 @@ func (l *ledger) best(v *view, order policy) (out local) {
 	var free *workerState
 	now, set := v.info.Now, v.set
 	first := func(a, b *workerState) bool {
-		if ra, rb := a.rank(set), b.rank(set); ra != rb {
+		if ra, rb := v.rankOfWorker(a), v.rankOfWorker(b); ra != rb {
 			return ra < rb
+		}
+		if owes := a.gate.marks > 0; v.gated && owes != (b.gate.marks > 0) {
+			return !owes // a loop that owes a receipt may be blocked
 		}
 		return order.before(v, a, b)
 	}
@@ -124,8 +129,9 @@ func (l *ledger) best(v *view, order policy) (out local) {
 		switch {
 		case slices.Contains(v.info.Tried, w.ID):
 			continue
-		case set.MaxConnections > 0 && w.load() >= set.MaxConnections:
+		case set.MaxConnections > 0 && w.load() >= set.MaxConnections, v.gated && w.isClosed(set, now):
 			out.limited = true
+			v.noteFull(v.rankOfWorker(w))
 			continue
 		case w.full() && w.stalled(now, set.stall()):
 			out.stalled = true
@@ -138,11 +144,11 @@ func (l *ledger) best(v *view, order policy) (out local) {
 			free = w
 		}
 	}
-	if free != nil && free.load() <= out.best.load()+1 && free.rank(set) <= out.best.rank(set) {
+	if free != nil && free.load() <= out.best.load()+1 && v.rankOfWorker(free) <= v.rankOfWorker(out.best) {
 		out.best = free
 	}
 	if out.best != nil {
-		out.rank = out.best.rank(set)
+		out.rank = v.rankOfWorker(out.best)
 	}
 	return out
 }
@@ -160,18 +166,21 @@ func (l *ledger) room(limit int) int {
 type rank uint8
 
 const (
-	rankSoft  rank = iota + 1 // it has reached the soft limit
-	rankOther                 // it runs another release than the connection is for
-	rankHung                  // it accepts nothing at this moment; it may be slow, so that it is still better than nobody
+	rankSoft    rank = iota + 1 // it has reached the soft limit
+	rankSuspect                 // it fails more requests than the others
+	rankOther                   // it runs another release than the connection is for
+	rankHung                    // it accepts nothing at this moment; it may be slow, so that it is still better than nobody
 )
 
 // avoided reports whether the worker is chosen only where nobody else can be.
 func (w *workerState) avoided() bool { return w.hung || w.LastResort }
 
-func (w *workerState) rank(s *Settings) rank {
-	switch {
+func (v *view) rankOfWorker(w *workerState) rank {
+	switch s := v.set; {
 	case w.avoided():
 		return rankHung
+	case v.avoids(&w.failures):
+		return rankSuspect
 	case s.SoftLimit > 0 && w.load() >= s.SoftLimit:
 		return rankSoft
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/balancer"
 	"meshnode/balancer/proxy/nonblock"
 )
 
@@ -115,7 +116,7 @@ func (l *listener) await(c *conn, set *Gate) {
 		defer func() { <-s.awaited }()
 		h, err := s.awaitHeader(c)
 		if c.introduced(h, err, set) {
-			if c.until = time.Now().Add(patience); l.wanted() {
+			if c.way.Deadline = time.Now().Add(balancer.Patience); l.wanted() {
 				c.serveHTTP(l, false)
 				return
 			}

@@ -63,7 +63,7 @@ func (b *bench) stuck(id string) lender {
 func (n *tnode) lenders(ws ...lender) {
 	var ready []balancer.Worker
 	for _, w := range ws {
-		n.srv.SetWorker(w.id, w)
+		n.srv.Workers.Set(w.id, w)
 		ready = append(ready, balancer.Worker{ID: w.id, Window: 4})
 	}
 	n.bal.Picker(app).SetWorkers(ready)
@@ -215,7 +215,7 @@ func TestHungWorkerEnds(t *testing.T) {
 	n.await("it is hung", func() bool { return len(n.hung()) == 1 })
 	n.lenders()
 	bad.dialed.Close() // as the kernel does, which resets what waits
-	n.srv.RemoveWorker("bad")
+	n.srv.Workers.Remove("bad")
 	for _, c := range cs {
 		if _, err := io.ReadAll(c); err == nil {
 			t.Error("no error")

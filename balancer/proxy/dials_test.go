@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/balancer"
 	"meshnode/balancer/proxy/forward"
 )
 
@@ -76,7 +77,7 @@ func TestBurstOutlastsThePatience(t *testing.T) {
 	m := b.node("b", Options{})
 	n.hears("b")
 	m.workers(b.listening("w1", echo))
-	clients := make([]*net.TCPConn, dialsMost*int((patience+time.Second)/handshake))
+	clients := make([]*net.TCPConn, dialsMost*int((balancer.Patience+time.Second)/handshake))
 	for i := range clients {
 		clients[i] = n.connect()
 	}

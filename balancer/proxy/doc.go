@@ -15,10 +15,10 @@
 // Errors: a connection that nobody can serve within patience is reset, counted and logged once a second.
 //
 // Files in reading order:
-//   - server.go, ports.go, stats.go: the server, its listeners and its counters
+//   - server.go, listeners.go, ports.go, workers.go, stats.go: the server, its listeners, its workers and its counters
 //   - listener.go, requests.go, sharedport.go: accepting in a goroutine, on the loop, and from the port of all sites
 //   - gate.go, admission.go, header.go: limits on clients, and the PROXY protocol
-//   - place.go, queue.go: a connection's states until a target takes it
+//   - place.go, wait.go: a connection's states until a target takes it
 //   - handoff.go, relay.go, tracked.go: to a local worker
 //   - forward.go, incoming.go: to and from a peer; package forward has the protocol
 //   - backlog.go, rescue.go: workers that are dialed and accept nothing

@@ -93,9 +93,9 @@ func TestRequestsGoWithTheQuestion(t *testing.T) {
 
 // listener is the node's only one.
 func (n *tnode) listener() *listener {
-	n.srv.mu.Lock()
-	defer n.srv.mu.Unlock()
-	for _, l := range n.srv.listeners {
+	n.srv.Listeners.mu.Lock()
+	defer n.srv.Listeners.mu.Unlock()
+	for _, l := range n.srv.Listeners.listeners {
 		return l
 	}
 	return nil

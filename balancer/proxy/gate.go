@@ -100,7 +100,7 @@ func (g *gates) of(app string) *gate {
 func (s *Server) SetGates(want map[string]Gate) {
 	for app, g := range want {
 		if before := s.gates.of(app).set.Swap(&g); g.Version == 0 || before.Version != g.Version {
-			s.Steer(app)
+			s.Listeners.Steer(app)
 		}
 	}
 	s.gates.mu.Lock()

@@ -30,7 +30,7 @@ type sharer struct {
 func (n *tnode) sharing(id string) *sharer {
 	n.b.t.Helper()
 	s := &sharer{n: n, fakeWorker: n.b.passing(id, accepts, answering(id))}
-	f := n.srv.Share(app, key, id)
+	f := n.srv.Listeners.Share(app, key, id)
 	if f == nil {
 		n.b.t.Skip("the kernel does not choose among sockets for this user")
 	}
@@ -74,7 +74,7 @@ func (s *sharer) accept() {
 // report is what the worker's preload says.
 func (s *sharer) report() {
 	s.n.bal.Picker(app).SetDirect(s.id, balancer.Direct{Open: int(s.open.Load()), Taken: s.taken.Load()}, time.Now())
-	s.n.srv.Heard(app, s.id, Accepts{Taken: map[string]uint64{key: s.taken.Load()}})
+	s.n.srv.Listeners.Heard(app, s.id, Accepts{Taken: map[string]uint64{key: s.taken.Load()}})
 }
 
 // name reads which worker serves a connection.
@@ -93,7 +93,7 @@ func (n *tnode) ready(ws ...*sharer) {
 		fakes = append(fakes, w.fakeWorker)
 	}
 	n.workers(fakes...)
-	n.srv.Steer(app)
+	n.srv.Listeners.Steer(app)
 }
 
 func (n *tnode) names(k int) map[string]int {
@@ -132,7 +132,7 @@ func TestWorkersAcceptByThemselves(t *testing.T) {
 	z.report()
 	// Where a peer is to be asked, the node places all.
 	n.hears("peer")
-	n.srv.Steer(app)
+	n.srv.Listeners.Steer(app)
 	if k := n.bal.Picker(app).Room(time.Now()); k != 0 {
 		t.Fatalf("room for %d: the peer is idle, the workers are not", k)
 	}
@@ -150,13 +150,13 @@ func TestWaitingConnectionsAreRescued(t *testing.T) {
 		"it closed its socket": func(n *tnode, x, y *sharer) {
 			n.bal.Picker(app).SetWorkers([]balancer.Worker{{ID: "y", Window: 4}}) // it is the only one, so all go on to y
 			x.ln.Close()
-			n.srv.Unshare(app, key, "x")
+			n.srv.Listeners.Unshare(app, key, "x")
 		},
 		"it died": func(n *tnode, x, y *sharer) {
 			n.bal.Picker(app).SetWorkers([]balancer.Worker{{ID: "y", Window: 4}})
 			x.ln.Close()
 			x.die()
-			n.srv.RemoveWorker("x")
+			n.srv.Workers.Remove("x")
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestDriftIsForgotten(t *testing.T) {
 	y.accept()
 	x.accept()
 	n.ready(x, y)
-	g := n.srv.listener(app, key).group
+	g := n.srv.Listeners.listener(app, key).group
 	for i, m := range []string{"x", "y"} {
 		now := time.Now()
 		for k := range 3 {
@@ -218,7 +218,7 @@ func TestPortOfAGroupIsTaken(t *testing.T) {
 	n.sharing("x")
 	other := New(Options{Relay: testRelay(t), Balancer: balancer.New("other"), Logger: n.srv.log, Direct: true})
 	defer other.Close()
-	if _, err := other.Listen(app, key, "tcp", n.addr); !errors.Is(err, syscall.EADDRINUSE) {
+	if _, err := other.Listeners.Listen(app, key, "tcp", n.addr); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("a second node opens the port: %v", err)
 	}
 	if _, err := net.Listen("tcp", n.addr); !errors.Is(err, syscall.EADDRINUSE) {
@@ -229,10 +229,10 @@ func TestPortOfAGroupIsTaken(t *testing.T) {
 func TestSwitchedOff(t *testing.T) {
 	b := newBench(t)
 	n := b.node("one", Options{})
-	if f := n.srv.Share(app, key, "x"); f != nil {
+	if f := n.srv.Listeners.Share(app, key, "x"); f != nil {
 		t.Error("a worker was given a socket")
 	}
-	if !n.srv.Rejoin(app, key, "x") || n.srv.Shares(app, "x") {
+	if !n.srv.Rejoin(app, key, "x") || n.srv.Listeners.Shares(app, "x") {
 		t.Error("it has none")
 	}
 }
@@ -287,7 +287,7 @@ func TestManyWorkersShare(t *testing.T) {
 	n := b.node("one", Options{Direct: true})
 	var fs []*os.File
 	for i := range reuseport.Slots + 2 {
-		if f := n.srv.Share(app, key, string(rune('A'+i))); f != nil {
+		if f := n.srv.Listeners.Share(app, key, string(rune('A'+i))); f != nil {
 			fs = append(fs, f)
 		}
 	}
@@ -297,8 +297,8 @@ func TestManyWorkersShare(t *testing.T) {
 	for _, f := range slices.Backward(fs) {
 		f.Close()
 	}
-	n.srv.Unshare(app, key, "A")
-	if f := n.srv.Share(app, key, "again"); f == nil && len(fs) > 0 {
+	n.srv.Listeners.Unshare(app, key, "A")
+	if f := n.srv.Listeners.Share(app, key, "again"); f == nil && len(fs) > 0 {
 		t.Error("a slot is free again")
 	} else if f != nil {
 		f.Close()
@@ -315,9 +315,9 @@ func TestFadingDoorRefuses(t *testing.T) {
 	x.report()
 	n.names(2)
 	x.ln.Close()
-	n.srv.Unshare(app, key, "x")
-	l := n.srv.listener(app, key)
-	n.srv.StopAccepting()
+	n.srv.Listeners.Unshare(app, key, "x")
+	l := n.srv.Listeners.listener(app, key)
+	n.srv.Listeners.StopAccepting()
 	c, err := net.DialTimeout("tcp", l.bound.String(), 5*time.Second)
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("the door is open: %v", err)
@@ -333,12 +333,12 @@ func TestFadingDoorRefuses(t *testing.T) {
 func TestStopWhileAGroupIsBusy(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
-	g := n.srv.listener(app, key).group
+	g := n.srv.Listeners.listener(app, key).group
 	g.Lock()
 	defer g.Unlock()
-	b.wg.Go(n.srv.StopAccepting)
+	b.wg.Go(n.srv.Listeners.StopAccepting)
 	within(t, "the server's lock during a stop", func() {
-		for n.srv.listener(app, key) != nil {
+		for n.srv.Listeners.listener(app, key) != nil {
 			runtime.Gosched()
 		}
 	})
@@ -347,8 +347,8 @@ func TestStopWhileAGroupIsBusy(t *testing.T) {
 // The node accepts in place of a blocked worker. Connections to a loopback port must stay on this server then too.
 func TestStandInKeepsConnectionsLocal(t *testing.T) {
 	n := newBench(t).node("a", Options{})
-	n.srv.Home(app, key)
-	l := n.srv.listener(app, key)
+	n.srv.Listeners.Home(app, key)
+	l := n.srv.Listeners.listener(app, key)
 	standIn := l.group.accept(l.number())
 	defer standIn.leave()
 	if standIn.scope() != preferLocal {

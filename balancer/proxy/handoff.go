@@ -22,7 +22,7 @@ func (s *Server) handOff(c *conn, r balancer.PickResult, w Worker) bool {
 			return
 		}
 		if o == Lost { // its time went by while it waited behind a worker that is gone now
-			c.until = time.Now().Add(patience)
+			c.way.Deadline = time.Now().Add(balancer.Patience)
 		}
 		c.again(r, false)
 		s.later(c)
@@ -37,7 +37,7 @@ func (s *Server) handOff(c *conn, r balancer.PickResult, w Worker) bool {
 // shown is a client's address in the form in which the listener's own socket has it: an app that takes both families sees ::ffff:1.2.3.4, by
 // whichever server the client comes.
 func (c *conn) shown(client netip.AddrPort) netip.AddrPort {
-	l := c.s.listener(c.app, c.key)
+	l := c.s.Listeners.listener(c.app, c.key)
 	if l == nil || !client.Addr().Is4() || !l.bound.Addr().Is6() {
 		return client
 	}
@@ -62,7 +62,7 @@ func (s *Server) handedOff(c *conn, r balancer.PickResult) {
 func (s *Server) dialWorker(c *conn, r balancer.PickResult, w Worker) bool {
 	limit := dialLimit
 	if c.in != nil {
-		limit = max(time.Until(c.until), 0)
+		limit = max(time.Until(c.way.Deadline), 0)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	wc, err := w.Dial(ctx)

@@ -66,7 +66,7 @@ func TestRefusedAndLostOffersGoElsewhere(t *testing.T) {
 			select {
 			case <-dead:
 				bad.die()
-				n.srv.RemoveWorker("bad")
+				n.srv.Workers.Remove("bad")
 			default:
 			}
 			if got := ask(t, c, "late"); got != "good:early late" {
@@ -90,8 +90,8 @@ func TestNobodyServesMeansReset(t *testing.T) {
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
-	if d := time.Since(begun); d < patience/2 || d > 2*patience {
-		t.Errorf("refused after %v, patience is %v", d, patience)
+	if d := time.Since(begun); d < balancer.Patience/2 || d > 2*balancer.Patience {
+		t.Errorf("refused after %v, patience is %v", d, balancer.Patience)
 	}
 	// Those behind it do not wait as long again.
 	begun = time.Now()
@@ -104,7 +104,7 @@ func TestNobodyServesMeansReset(t *testing.T) {
 	if !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
-	if d := time.Since(begun); d > patience/2 {
+	if d := time.Since(begun); d > balancer.Patience/2 {
 		t.Errorf("the second was refused after %v, want at once", d)
 	}
 	// And as soon as there is a worker all is well again.
@@ -183,7 +183,7 @@ func TestListenerStop(t *testing.T) {
 	for range 20 { // one waits for a worker, the others in the backlog
 		clients = append(clients, n.connect())
 	}
-	n.srv.StopAccepting()
+	n.srv.Listeners.StopAccepting()
 	n.workers(b.passing("w1", accepts, saying("w1")))
 	for _, c := range clients {
 		if got := ask(t, c, "x"); got != "w1:x" {
@@ -192,7 +192,7 @@ func TestListenerStop(t *testing.T) {
 		c.Close()
 	}
 	n.idle()
-	if len(n.srv.Listeners()) != 0 {
+	if len(n.srv.Listeners.List()) != 0 {
 		t.Error("there still are listeners")
 	}
 }
@@ -200,16 +200,16 @@ func TestListenerStop(t *testing.T) {
 func TestListen(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
-	again, err := n.srv.Listen(app, key, "tcp", "127.0.0.1:0")
+	again, err := n.srv.Listeners.Listen(app, key, "tcp", "127.0.0.1:0")
 	if err != nil || again.String() != n.addr {
 		t.Errorf("a second call gives %v %v, want %v", again, err, n.addr)
 	}
-	if _, err := n.srv.Listen("other", key, "tcp", n.addr); !errors.Is(err, syscall.EADDRINUSE) {
+	if _, err := n.srv.Listeners.Listen("other", key, "tcp", n.addr); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("got %v", err)
 	}
-	n.srv.Unlisten(app, "")
+	n.srv.Listeners.Unlisten(app, "")
 	n.srv.Close()
-	if _, err := n.srv.Listen(app, key, "tcp", "127.0.0.1:0"); !errors.Is(err, ErrClosed) {
+	if _, err := n.srv.Listeners.Listen(app, key, "tcp", "127.0.0.1:0"); !errors.Is(err, ErrClosed) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -253,7 +253,7 @@ func TestWorkersDeathGivesItsClaimsBack(t *testing.T) {
 	}
 	n.await("taken", func() bool { return n.srv.Stats().HandedOff == 3 })
 	n.bal.Picker(app).SetWorkers(nil)
-	n.srv.RemoveWorker("w1")
+	n.srv.Workers.Remove("w1")
 	n.idle()
 	close(hold)
 }

@@ -350,7 +350,7 @@ func TestHeaderNotTaken(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
 	bad := &unwilling{b.listening("bad", func(c net.Conn) {})}
-	n.srv.SetWorker("bad", bad)
+	n.srv.Workers.Set("bad", bad)
 	good := b.listening("good", saying("good"))
 	c := n.connect()
 	n.workers(good)

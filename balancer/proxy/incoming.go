@@ -15,7 +15,9 @@ func (s *Server) ServeForwards(ln net.Listener) error { return s.transport.peers
 
 // incoming places a connection that a peer asks for. It does not block: a goroutine does what is left, if anything is.
 func (s *Server) incoming(in *forward.Incoming) {
-	c := &conn{s: s, app: in.App, key: in.Key, fd: -1, in: in, until: time.Now().Add(ingressPatience),
+	now := time.Now()
+	c := &conn{s: s, app: in.App, key: in.Key, fd: -1, in: in,
+		way:   balancer.Attempt{Came: now, Deadline: now.Add(ingressPatience), Forwarded: true},
 		scope: localOnly, origin: origin{client: in.Client, local: in.Local}}
 	s.stats.accepted.Add(1)
 	if c.picker = s.o.Balancer.Lookup(c.app); c.picker == nil {
@@ -27,14 +29,14 @@ func (s *Server) incoming(in *forward.Incoming) {
 		c.refuse(errNoRoom)
 		return
 	}
-	s.transport.busy.place(c)
+	if r, claimed, _ := c.advance(); claimed {
+		c.giveIncoming(r)
+	}
 }
 
 // giveIncoming follows the pick for a peer's connection, and does not block.
-func (c *conn) giveIncoming(r balancer.PickResult, err error) {
-	switch s, w := c.s, c.s.worker(r.Target.ID); {
-	case err != nil:
-		c.refuse(err)
+func (c *conn) giveIncoming(r balancer.PickResult) {
+	switch s, w := c.s, c.s.Workers.get(r.Target.ID); {
 	case w != nil && w.Passes():
 		s.handOffPair(c, r, w)
 	case w != nil && c.nearby(r, w):
@@ -48,9 +50,9 @@ func (c *conn) giveIncoming(r balancer.PickResult, err error) {
 // given is over, or that it is gone.
 func (c *conn) queue() bool {
 	if c.state == connQueued {
-		return time.Until(c.until) > 0
+		return time.Until(c.way.Deadline) > 0
 	}
-	c.state, c.until = connQueued, time.Now().Add(patience)
+	c.state, c.way.Deadline = connQueued, time.Now().Add(balancer.Patience)
 	return c.in.Queue()
 }
 

@@ -62,11 +62,11 @@ func TestOwnListenersOutliveTheNode(t *testing.T) {
 			n.srv.LetGo()
 			next := New(Options{Relay: testRelay(t), Balancer: n.bal, Logger: n.srv.log, DialPeer: b.dial, Keep: k, Direct: direct})
 			defer next.Close()
-			if bound, err := next.Listen(app, key, "tcp", n.addr); err != nil || bound.String() != n.addr {
+			if bound, err := next.Listeners.Listen(app, key, "tcp", n.addr); err != nil || bound.String() != n.addr {
 				t.Fatal(bound, err)
 			}
-			if next.Rejoin(app, key, "x") != direct || next.Shares(app, "x") != direct {
-				t.Errorf("the worker has its socket: %v", next.Shares(app, "x"))
+			if next.Rejoin(app, key, "x") != direct || next.Listeners.Shares(app, "x") != direct {
+				t.Errorf("the worker has its socket: %v", next.Listeners.Shares(app, "x"))
 			}
 			if names := k.names(); slices.Contains(names, app+"/"+key+" x") != direct {
 				t.Errorf("kept: %v", names)
@@ -74,9 +74,9 @@ func TestOwnListenersOutliveTheNode(t *testing.T) {
 			if !direct {
 				x.ln.Close()
 			}
-			next.SetWorker("x", x)
-			next.Heard(app, "x", Accepts{Taken: map[string]uint64{key: x.taken.Load()}})
-			next.Steer(app)
+			next.Workers.Set("x", x)
+			next.Listeners.Heard(app, "x", Accepts{Taken: map[string]uint64{key: x.taken.Load()}})
+			next.Listeners.Steer(app)
 			if got := n.names(5); got["x"] != 5 {
 				t.Errorf("served by %v", got)
 			}
@@ -87,8 +87,8 @@ func TestOwnListenersOutliveTheNode(t *testing.T) {
 				t.Errorf("it accepted %d by itself", took)
 			}
 			x.ln.Close()
-			next.Unshare(app, key, "x")
-			next.Unlisten(app, key)
+			next.Listeners.Unshare(app, key, "x")
+			next.Listeners.Unlisten(app, key)
 			n.await("nothing to be kept", func() bool { return len(k.names()) == 0 })
 		})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/balancer"
 	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/reuseport"
 )
@@ -202,7 +203,8 @@ func (l *listener) serve(fd int, client netip.AddrPort) {
 // admit has a client pass the gate; false means that it was refused there.
 func (l *listener) admit(fd int, client netip.AddrPort) (*conn, bool) {
 	now := time.Now()
-	c := &conn{s: l.s, app: l.app, key: l.key, picker: l.s.o.Balancer.Picker(l.app), fd: fd, came: now, until: now.Add(patience), origin: origin{client: client}}
+	c := &conn{s: l.s, app: l.app, key: l.key, picker: l.s.o.Balancer.Picker(l.app), fd: fd, way: newWay(now),
+		origin: origin{client: client}}
 	c.scope = l.scope()
 	if !l.enter(c) {
 		return c, false
@@ -223,13 +225,32 @@ func (l *listener) scope() scope {
 // place places a connection, and notes since when there is no target.
 func (l *listener) place(c *conn) {
 	if !l.dry.IsZero() {
-		c.came, c.until = l.dry, l.dry.Add(patience)
+		c.way = newWay(l.dry)
+	}
+	came := c.way.Came
+	l.follow(came, c.placeOrWait())
+}
+
+// follow holds the listener while a connection that came then waits for a worker. Once the listener is halted it goes on, so that it can
+// free its port. A port that is passed to the next process need not be freed, so the connection holds up the hand-over for a while.
+func (l *listener) follow(came time.Time, p placement) {
+	if p.pause != nil {
+		select {
+		case p.refused = <-p.pause:
+		case <-l.halt:
+			if l.passed.Load() {
+				select {
+				case p.refused = <-p.pause:
+				case <-time.After(balancer.Patience):
+				}
+			}
+		}
 	}
 	switch {
-	case c.placeUntilHalt(l.halt, &l.passed):
+	case !p.refused:
 		l.dry = time.Time{}
 	case l.dry.IsZero():
-		l.dry = c.came
+		l.dry = came
 	}
 }
 

@@ -71,7 +71,7 @@ func (o *pairOffer) checkTime() {
 	switch {
 	case o.ended:
 	case !o.c.s.isClosing() && o.c.queue():
-		o.timer.Reset(time.Until(o.c.until))
+		o.timer.Reset(time.Until(o.c.way.Deadline))
 	default:
 		defer o.end()
 		unix.Close(o.fd)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/balancer"
 )
 
 // A burst exceeds the workers' windows, and one worker refuses. Each request is in the socket before it is offered, and arrives once.
@@ -55,7 +57,7 @@ func attemptWith(t *testing.T, text string) *attempt {
 	if _, err := unix.Write(fds[0], []byte(text)); err != nil {
 		t.Fatal(err)
 	}
-	return &attempt{c: &conn{s: &Server{}, fd: fds[1]}, race: &race{}}
+	return &attempt{c: &conn{s: &Server{Listeners: &ListenerSet{}}, picker: balancer.New("a").Picker(app), fd: fds[1]}, race: &race{}}
 }
 
 func TestHasRequest(t *testing.T) {

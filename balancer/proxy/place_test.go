@@ -16,30 +16,19 @@ import (
 	"meshnode/balancer/proxy/handshake"
 )
 
-func TestClientWaitsLongerOnlyForAComingWorker(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(c *conn)
-		why    error
-		want   bool
-	}{
-		"nobody comes": {func(c *conn) { c.s.o.Coming = nil }, balancer.ErrNoTarget, false},
-		"comes here":   {func(*conn) {}, balancer.ErrNoTarget, true},
-		"comes on a peer": {func(c *conn) {
-			c.s.o.Coming = nil
-			c.s.o.Balancer.SetLink("b", true)
-			c.s.o.Balancer.Picker(app).SetReport("b", balancer.Report{Coming: true}, time.Now())
-		}, balancer.ErrNoTarget, true},
-		"workers are busy": {func(*conn) {}, balancer.ErrBusy, false},
-		"from a peer":      {func(c *conn) { c.in = new(forward.Incoming) }, balancer.ErrNoTarget, false},
-		"after a minute":   {func(c *conn) { c.came = c.came.Add(-time.Minute) }, balancer.ErrNoTarget, false},
-		"server closes":    {func(c *conn) { close(c.s.closing) }, balancer.ErrNoTarget, false},
-	} {
-		s := &Server{closing: make(chan struct{}), o: Options{Balancer: balancer.New("a"), Coming: func(a string) bool { return a == app }}}
-		client := &conn{s: s, app: app, came: time.Now()}
-		c.change(client)
-		if got := client.prolong(c.why); got != c.want || client.until.After(client.came) != c.want {
-			t.Errorf("%s: got %v with the deadline %v, want %v", name, got, client.until, c.want)
-		}
+func TestWorkerMayBeComingHereOrOnAPeer(t *testing.T) {
+	here := false
+	c := &conn{s: &Server{o: Options{Balancer: balancer.New("a"), Coming: func(a string) bool { return here && a == app }}}, app: app}
+	if c.IsWorkerComing() {
+		t.Error("no worker is on its way")
+	}
+	if here = true; !c.IsWorkerComing() {
+		t.Error("a worker is on its way here")
+	}
+	c.s.o.Coming = nil
+	c.s.o.Balancer.SetLink("b", true)
+	if c.s.o.Balancer.Picker(app).SetReport("b", balancer.Report{Coming: true}, time.Now()); !c.IsWorkerComing() {
+		t.Error("a worker is on its way on a peer")
 	}
 }
 
@@ -60,9 +49,10 @@ func TestWhoMayGoToAPeer(t *testing.T) {
 		b := balancer.New("a")
 		b.SetLink("b", true)
 		b.Picker(app).SetReport("b", balancer.Report{Ready: 1}, time.Now())
-		client := &conn{s: &Server{limits: limits{relays: make(chan struct{}, 1)}}, app: app, picker: b.Picker(app)}
+		client := &conn{s: &Server{Workers: &WorkerRegistry{}, limits: limits{relays: make(chan struct{}, 1)}},
+			app: app, picker: b.Picker(app)}
 		c.change(client)
-		r, err := client.pick(nil)
+		r, err := client.picker.Pick(client.pickInfo())
 		if (err == nil) != c.want {
 			t.Errorf("%s: got %v, want a peer = %v", name, err, c.want)
 		}

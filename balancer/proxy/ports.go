@@ -14,12 +14,12 @@ type Listener struct {
 	Addr     netip.AddrPort
 }
 
-// Listeners lists what is open.
-func (s *Server) Listeners() []Listener {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	out := make([]Listener, 0, len(s.listeners))
-	for id, l := range s.listeners {
+// List lists what is open.
+func (ls *ListenerSet) List() []Listener {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	out := make([]Listener, 0, len(ls.listeners))
+	for id, l := range ls.listeners {
 		out = append(out, Listener{App: id.app, Key: id.key, Addr: l.bound})
 	}
 	return out
@@ -27,10 +27,10 @@ func (s *Server) Listeners() []Listener {
 
 // makeWay lets the app listen on another address of a port that it has already, as after a change of its address; false means that it has
 // not.
-func (s *Server) makeWay(app, addr string) bool {
+func (ls *ListenerSet) makeWay(app, addr string) bool {
 	_, port, _ := net.SplitHostPort(addr)
 	found := false
-	for _, l := range s.listenersOf(app) {
+	for _, l := range ls.listenersOf(app) {
 		if strconv.Itoa(int(l.bound.Port())) == port {
 			found = share(l.raw) == nil || found
 		}
@@ -40,12 +40,12 @@ func (s *Server) makeWay(app, addr string) bool {
 
 // Move is Listen for a listener that is open on another host of the same port. The new socket shares the port with the old
 // ones, because workers close theirs a moment later. The old listener is closed in any case.
-func (s *Server) Move(app, key, network, addr string) (netip.AddrPort, error) {
-	s.opening.Lock()
-	defer s.opening.Unlock()
-	shared := s.makeWay(app, addr)
-	s.Unlisten(app, key)
-	l, err := openListener(s, listenerID{app, key}, network, addr, shared)
+func (ls *ListenerSet) Move(app, key, network, addr string) (netip.AddrPort, error) {
+	ls.opening.Lock()
+	defer ls.opening.Unlock()
+	shared := ls.makeWay(app, addr)
+	ls.Unlisten(app, key)
+	l, err := openListener(ls.server, listenerID{app, key}, network, addr, shared)
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("listen on %s for %s: %w", addr, app, err)
 	}
@@ -53,21 +53,21 @@ func (s *Server) Move(app, key, network, addr string) (netip.AddrPort, error) {
 }
 
 // Home has the connections of a listener served by the app's workers here, as long as there are any: the app opened it for this server alone.
-func (s *Server) Home(app, key string) {
-	if l := s.listener(app, key); l != nil {
+func (ls *ListenerSet) Home(app, key string) {
+	if l := ls.listener(app, key); l != nil {
 		l.home.Store(true)
 	}
 }
 
 // Release closes an app's listener at once, for another app that wants its port. Nobody serves what waits in its backlog.
-func (s *Server) Release(app, key string) {
+func (ls *ListenerSet) Release(app, key string) {
 	id := listenerID{app, key}
-	s.mu.Lock()
-	l := s.listeners[id]
+	ls.mu.Lock()
+	l := ls.listeners[id]
 	if l != nil {
-		s.forgetListener(id)
+		ls.forgetListener(id)
 	}
-	s.mu.Unlock()
+	ls.mu.Unlock()
 	if l == nil {
 		return
 	}

@@ -11,8 +11,8 @@ func TestPortIsFreeAfterUnlistenWhileClientsWait(t *testing.T) {
 	n := b.node("a", Options{})
 	first, second := n.connect(), n.connect()
 	n.await("the first client is accepted", func() bool { return n.srv.Stats().Accepted > 0 })
-	n.srv.Unlisten(app, "")
-	if _, err := n.srv.Listen(app, key, "tcp", n.addr); err != nil {
+	n.srv.Listeners.Unlisten(app, "")
+	if _, err := n.srv.Listeners.Listen(app, key, "tcp", n.addr); err != nil {
 		t.Fatal(err)
 	}
 	n.workers(b.passing("w1", accepts, saying("w1")))
@@ -25,7 +25,7 @@ func TestPortIsFreeAfterUnlistenWhileClientsWait(t *testing.T) {
 func TestLetGoWaitsForAnAcceptedClient(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
-	client, l := n.connect(), n.srv.listener(app, key)
+	client, l := n.connect(), n.srv.Listeners.listener(app, key)
 	n.await("the client is accepted", func() bool { return n.srv.Stats().Accepted > 0 })
 	returned := make(chan struct{})
 	go func() {

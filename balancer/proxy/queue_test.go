@@ -148,6 +148,12 @@ func (h held) open(t *testing.T) {
 	}
 }
 
+// sleeper is a client that keeps its place in the queue, and never looks.
+type sleeper struct{}
+
+func (sleeper) WakeFunc() func()     { return func() {} }
+func (sleeper) IsWorkerComing() bool { return false }
+
 // A peer that cannot be dialed for lack of ports is not to blame, and stays the best choice. A client that has tried it gets the
 // worker here, although others wait too.
 func TestQueueDoesNotInsistOnAPeer(t *testing.T) {
@@ -158,20 +164,24 @@ func TestQueueDoesNotInsistOnAPeer(t *testing.T) {
 		held{n.connect()}.open(t)
 	}
 	p := n.bal.Picker(app)
-	addWaiter := func() *balancer.Waiter {
-		w, err := p.Wait(time.Now(), false, func() {})
-		if err != nil {
-			t.Fatal(err)
+	addWaiter := func() *balancer.Attempt {
+		w := newWay(time.Now())
+		if step := p.Next(&w, sleeper{}, balancer.PickInfo{Now: time.Now()}); !step.Waits() {
+			t.Fatalf("%+v", step)
 		}
-		return w
+		return &w
 	}
+	usual, full := p.Settings(), p.Settings()
+	full.MaxConnections = 1
+	p.Configure(full)
 	ahead := addWaiter()
+	p.Configure(usual)
 	p.SetComing("a/w1", 0, 1000, time.Now()) // the worker is overloaded, so clients queue
 	client := n.connect()
 	n.waiting(2)
-	defer p.Leave(addWaiter(), false)
+	defer p.Leave(addWaiter())
 	n.hears("b")
-	p.Leave(ahead, false)
+	p.Leave(ahead)
 	if got := ask(t, client, "x"); got != "x" {
 		t.Errorf("got %q", got)
 	}

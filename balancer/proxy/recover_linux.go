@@ -21,7 +21,7 @@ func (s *Server) Recover(app, worker string, pid int, reports bool, closed ...ui
 	for _, port := range closed {
 		ports[port] = true
 	}
-	for _, l := range s.Listeners() {
+	for _, l := range s.Listeners.List() {
 		if l.App == app {
 			ports[l.Addr.Port()] = true
 		}

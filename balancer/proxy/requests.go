@@ -47,7 +47,7 @@ type WorkerConn struct {
 
 // Watch looks after the connection, which the worker may never accept: then another one here has it, with all that was sent on it.
 func (e WorkerConn) Watch(s *Server) {
-	to, ok := s.worker(e.Worker).(Near)
+	to, ok := s.Workers.get(e.Worker).(Near)
 	if !ok {
 		return
 	}
@@ -75,7 +75,8 @@ func (c *conn) serveHTTP(l *listener, here bool) {
 // acceptHTTP serves a connection of a listener that is for Requests. here tells that the relay's first loop calls.
 func (l *listener) acceptHTTP(fd int, client netip.AddrPort, here bool) {
 	now := time.Now()
-	c := &conn{s: l.s, app: l.app, key: l.key, fd: fd, came: now, until: now.Add(patience), origin: origin{client: client}}
+	c := &conn{s: l.s, app: l.app, key: l.key, fd: fd, way: newWay(now),
+		origin: origin{client: client}}
 	if l.enter(c) {
 		c.serveHTTP(l, here)
 	}
@@ -201,7 +202,6 @@ func (l *listener) Ready() (more bool) {
 		if errors.Is(err, unix.EAGAIN) {
 			return false
 		}
-		var c *conn
 		if err == nil && !l.s.shortages.last(fd) {
 			wanted := l.wanted()
 			if keeps := wanted || l.options.speaksFirst.speaks(); keeps != l.options.keeps {
@@ -212,53 +212,60 @@ func (l *listener) Ready() (more bool) {
 				l.acceptHTTP(fd, client, true)
 				continue
 			}
-			var done bool
-			if c, done = l.placeNow(fd, client); done {
+			if l.placeNow(fd, client) {
 				continue
 			}
+			return false
 		}
-		l.hold(c, fd, client, err)
+		l.holdFor(fd, client, err)
 		return false
 	}
 	return true
 }
 
-// hold places a connection, or follows the error in its place, where that may block: it is rare, and there is more of it in a moment. The others wait until then. c is
-// nil where nothing was done for it yet.
-func (l *listener) hold(c *conn, fd int, client netip.AddrPort, err error) {
+// hold stops accepting while a goroutine does what may block. It reports false if the server is closed, and that is not done.
+func (l *listener) hold(do func()) bool {
 	l.held = true
 	l.last.Add(1)
-	if l.s.start(func() {
+	started := l.s.start(func() {
 		defer l.last.Done()
-		if c != nil {
-			l.place(c)
-		} else {
-			l.took(fd, client, err)
-		}
+		do()
 		l.loop.Run(func() { l.held = false; l.sock.Again() })
-	}) {
-		return
+	})
+	if !started {
+		l.last.Done()
 	}
-	l.last.Done()
-	switch {
-	case c != nil:
-		c.refuse(ErrClosed)
-	case err == nil:
+	return started
+}
+
+// holdFor holds the listener for a connection for which nothing was done yet, or for the error in its place.
+func (l *listener) holdFor(fd int, client netip.AddrPort, err error) {
+	if !l.hold(func() { l.took(fd, client, err) }) && err == nil {
 		reset(fd)
 	}
 }
 
-// placeNow gives a connection to a target without waiting for anything; done is false where somebody has to wait, with what there is of it by then.
-func (l *listener) placeNow(fd int, client netip.AddrPort) (c *conn, done bool) {
+// placeNow gives a connection to a target without blocking; false means that the listener is held for it.
+func (l *listener) placeNow(fd int, client netip.AddrPort) bool {
 	if !l.dry.IsZero() || l.s.gates.of(l.app).set.Load().proxied(l.key) {
-		return nil, false
+		l.holdFor(fd, client, nil)
+		return false
 	}
 	l.s.stats.accepted.Add(1)
 	c, ok := l.admit(fd, client)
 	if !ok {
-		return c, true
+		return true
 	}
-	return c, c.placeNow()
+	came := c.way.Came
+	switch p, placed := c.placeNow(); {
+	case placed && p.pause == nil:
+		return true
+	case placed:
+		l.hold(func() { l.follow(came, p) })
+	case !l.hold(func() { l.place(c) }):
+		c.refuse(ErrClosed)
+	}
+	return false
 }
 
 // Gone implements relay.Handler.
@@ -294,10 +301,7 @@ func (h *speaksFirst) note(spoke bool, came time.Time) {
 
 // spoke has the listener that a client came by learn whether it spoke first.
 func (c *conn) spoke(first bool) {
-	c.s.mu.Lock()
-	l := c.s.listeners[listenerID{c.app, c.key}]
-	c.s.mu.Unlock()
-	if l != nil {
-		l.options.speaksFirst.note(first, c.came)
+	if l := c.s.Listeners.listener(c.app, c.key); l != nil {
+		l.options.speaksFirst.note(first, c.way.Came)
 	}
 }

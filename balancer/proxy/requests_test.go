@@ -54,7 +54,7 @@ func TestWhoComesForAPageSpeaksFirst(t *testing.T) {
 			t.Errorf("%q, %v", one, err)
 		}
 	}
-	l := n.srv.listenersOf(app)[0]
+	l := n.srv.Listeners.listenersOf(app)[0]
 	if s, err := unix.GetsockoptInt(l.number(), unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT); err != nil || s != 0 {
 		t.Errorf("clients of an app that speaks first are kept back for %d s, %v", s, err)
 	}

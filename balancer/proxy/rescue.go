@@ -134,7 +134,8 @@ func acceptNow(fd int) (got int, from netip.AddrPort, ok bool) {
 func (r *rescue) save(fd int, w dialedConn) {
 	r.s.stats.accepted.Add(1)
 	r.s.stats.rescued.Add(1)
-	c := &conn{s: r.s, app: r.app, picker: r.picker, fd: fd, until: time.Now().Add(patience), scope: localOnly, progress: progress{saved: rescuesMost}}
+	c := &conn{s: r.s, app: r.app, picker: r.picker, fd: fd, way: newWay(time.Now()),
+		scope: localOnly, progress: progress{saved: rescuesMost}}
 	if w.c != nil {
 		c.key, c.saved = w.c.key, w.c.saved+1
 		if !w.c.bound(r.from) {

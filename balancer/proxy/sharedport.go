@@ -10,11 +10,11 @@ import (
 // Bring serves a client's connection that came in by a port of all apps as if it had come to the first listener of its app, by key: the same limits, the same queue, the
 // same choice among workers and peers. It blocks while no target has room, as long as a client would wait. fd is the server's from now on.
 func (s *Server) Bring(app string, fd int, client netip.AddrPort) {
-	doors := s.listenersOf(app)
+	doors := s.Listeners.listenersOf(app)
 	if len(doors) == 0 { // one may be opening
-		s.opening.Lock()
-		doors = s.listenersOf(app)
-		s.opening.Unlock()
+		s.Listeners.opening.Lock()
+		doors = s.Listeners.listenersOf(app)
+		s.Listeners.opening.Unlock()
 	}
 	if len(doors) == 0 || !s.enter() {
 		reset(fd)
@@ -23,7 +23,8 @@ func (s *Server) Bring(app string, fd int, client netip.AddrPort) {
 	defer s.wg.Done()
 	l := slices.MinFunc(doors, func(a, b *listener) int { return strings.Compare(a.key, b.key) })
 	now := time.Now()
-	c := &conn{s: s, app: app, key: l.key, picker: s.o.Balancer.Picker(app), fd: fd, came: now, until: now.Add(patience), origin: origin{client: client}}
+	c := &conn{s: s, app: app, key: l.key, picker: s.o.Balancer.Picker(app), fd: fd, way: newWay(now),
+		origin: origin{client: client}}
 	c.scope = l.scope()
 	s.stats.accepted.Add(1)
 	if g := s.gates.of(app); !c.pass(g) || !c.admit(g.set.Load()) {

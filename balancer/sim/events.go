@@ -13,8 +13,7 @@ const (
 	refused             // a refusal does
 	silent              // no answer came
 	report              // a node reports
-	lapse               // a connection has waited too long
-	look                // the first in line looks again
+	look                // a waiting connection looks again
 	fault               // something breaks, or comes back
 )
 

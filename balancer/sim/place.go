@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"errors"
-	"slices"
 	"time"
 
 	"meshnode/balancer"
@@ -25,7 +23,6 @@ type node struct {
 	bal    *balancer.Balancer
 	picker *balancer.Picker
 	ids    map[string]int // workers by ID
-	line   []*conn        // that wait for room
 	streams
 }
 
@@ -76,70 +73,44 @@ func (m *mesh) newNode(i int) *node {
 
 func (m *mesh) clock() time.Time { return m.epoch.Add(m.s.now) }
 
-func (m *mesh) arrive(c *conn) { m.pick(c) }
+func (m *mesh) arrive(c *conn) {
+	c.attempt.Came, c.attempt.Deadline = m.clock(), m.clock().Add(balancer.Patience)
+	m.pick(c)
+}
 
 // pick places a connection at its door.
 func (m *mesh) pick(c *conn) {
 	n := m.nodes[c.door]
-	r, err := n.picker.Pick(balancer.PickInfo{Now: m.clock(), Rand: m.s.rnd.Uint64(), Tried: c.tried, Waiter: c.waiter})
-	switch {
-	case err != nil:
-		m.wait(c, err)
-		if c.waiter != nil && len(n.line) > 0 && n.line[0] == c {
-			m.s.after(n.picker.Again(m.clock()), event{kind: look, n: c.door, conn: c, ver: c.ver})
-		}
-		return
-	case c.waiter != nil:
-		c.waiter = nil
-		n.line = slices.DeleteFunc(n.line, func(o *conn) bool { return o == c })
-		defer m.wake(c.door)
-	}
-	c.claims.out = r
-	if r.Target.Kind == balancer.KindWorker {
+	step := n.picker.Next(&c.attempt, waker{m, c}, balancer.PickInfo{Now: m.clock(), Rand: m.s.rnd.Uint64()})
+	c.looks++
+	switch r := step.Claim; {
+	case step.Waits():
+		m.s.after(step.Until.Sub(m.clock()), event{kind: look, n: c.looks, conn: c, ver: c.ver})
+	case step.Err != nil:
+		m.s.lose(c)
+	case r.Target.Kind == balancer.KindWorker:
+		c.claims.out = r
 		r.Taken()
 		m.s.take(n.ids[r.Target.ID], c)
-		return
-	}
-	m.s.after(m.s.cell.hop(), event{kind: reach, n: index(r.Target.ID), conn: c})
-}
-
-// wait lets a connection wait for room; refused means that it is lost.
-func (m *mesh) wait(c *conn, err error) {
-	n := m.nodes[c.door]
-	if c.waiter != nil {
-		return
-	}
-	if !errors.Is(err, balancer.ErrFull) {
-		m.s.lose(c)
-		return
-	}
-	w, err := n.picker.Wait(m.clock(), len(c.tried) > 0, nil)
-	if err != nil {
-		m.s.lose(c)
-		return
-	}
-	front := len(c.tried) > 0
-	c.waiter, c.tried = w, c.tried[:0]
-	if front {
-		n.line = slices.Insert(n.line, 0, c)
-	} else {
-		n.line = append(n.line, c)
-	}
-	m.s.after(m.s.cell.Set.QueueTimeout, event{kind: lapse, n: c.door, conn: c, ver: c.ver})
-}
-
-// wake lets the first in line look again if it was told to.
-func (m *mesh) wake(i int) {
-	n := m.nodes[i]
-	if len(n.line) == 0 {
-		return
-	}
-	select {
-	case <-n.line[0].waiter.C:
-		m.pick(n.line[0])
 	default:
+		c.claims.out = r
+		m.s.after(m.s.cell.hop(), event{kind: reach, n: index(r.Target.ID), conn: c})
 	}
 }
+
+// waker has a waiting connection look again.
+type waker struct {
+	m *mesh
+	c *conn
+}
+
+// WakeFunc implements balancer.Client.
+func (w waker) WakeFunc() func() {
+	return func() { w.m.s.after(0, event{kind: look, n: w.c.looks, conn: w.c, ver: w.c.ver}) }
+}
+
+// IsWorkerComing implements balancer.Client.
+func (waker) IsWorkerComing() bool { return false }
 
 func (m *mesh) handle(e event) {
 	switch e.kind {
@@ -149,25 +120,16 @@ func (m *mesh) handle(e event) {
 		c := e.conn
 		c.claims.out.Done(balancer.DoneInfo{Now: m.clock()})
 		if !c.lost {
-			door := c.door
 			m.s.done(c)
-			m.wake(door)
 		}
 	case refused, silent:
 		c := e.conn
-		c.tried = append(c.tried, c.claims.out.Target.ID)
+		c.attempt.Tried = append(c.attempt.Tried, c.claims.out.Target.ID)
 		c.claims.out.Done(balancer.DoneInfo{Now: m.clock(), Refused: e.kind == refused, Failed: e.kind == silent})
 		m.pick(c)
 	case look:
-		if n := m.nodes[e.n]; len(n.line) > 0 && n.line[0] == e.conn && e.conn.ver == e.ver {
-			m.pick(e.conn)
-		}
-	case lapse:
-		if c := e.conn; c.waiter != nil && c.ver == e.ver {
-			n := m.nodes[e.n]
-			n.picker.Leave(c.waiter, true)
-			n.line = slices.DeleteFunc(n.line, func(o *conn) bool { return o == c })
-			m.s.lose(c)
+		if c := e.conn; c.ver == e.ver && c.looks == e.n {
+			m.pick(c)
 		}
 	case report:
 		m.report(e.n)
@@ -199,10 +161,8 @@ func (m *mesh) reach(e event) {
 // over is the end of a connection on its worker.
 func (m *mesh) over(c *conn) {
 	d := balancer.DoneInfo{Now: m.clock()}
-	at := m.s.workers[c.worker].node
 	if c.claims.in != (balancer.PickResult{}) {
 		c.claims.in.Done(d)
-		m.wake(at)
 	}
 	m.handle(event{kind: answer, conn: c})
 }

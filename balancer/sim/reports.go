@@ -103,7 +103,6 @@ func (m *mesh) report(i int) {
 			o.bal.SetLink(name(i), true)
 		}
 		m.nodes[j].picker.SetReport(name(i), r, m.clock())
-		m.wake(j)
 	}
 	m.widen(i, n.picker.Accepted())
 	if m.s.came < m.s.cell.Arrivals || m.s.open > 0 {

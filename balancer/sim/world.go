@@ -10,16 +10,16 @@ import (
 
 // conn is a connection. It is used again when it is over.
 type conn struct {
-	came   time.Duration
-	work   time.Duration
-	door   int
-	worker int
-	finish float64 // of a shared worker's virtual time
-	claims struct{ out, in balancer.PickResult }
-	waiter *balancer.Waiter
-	tried  []string
-	ver    uint32 // of this use of the memory
-	lost   bool   // its node died
+	came    time.Duration
+	work    time.Duration
+	door    int
+	worker  int
+	finish  float64 // of a shared worker's virtual time
+	claims  struct{ out, in balancer.PickResult }
+	attempt balancer.Attempt
+	looks   int    // calls of Next; a wake-up from before the last one is void
+	ver     uint32 // of this use of the memory
+	lost    bool   // its node died
 }
 
 // world is one run.
@@ -97,7 +97,7 @@ func (s *world) arrival() {
 	var c *conn
 	if k := len(s.free); k > 0 {
 		c, s.free = s.free[k-1], s.free[:k-1]
-		*c = conn{tried: c.tried[:0], ver: c.ver + 1}
+		*c = conn{ver: c.ver + 1}
 	} else {
 		c = &conn{}
 	}

@@ -29,6 +29,16 @@ type Explanation struct {
 	Last   []Decision   `json:"last"`           // recent decisions, newest first
 	Direct int          `json:"direct"`         // open connections that workers accepted directly, without a decision
 	Hung   []HungWorker `json:"hung,omitempty"` // local workers that get connections only as a last resort
+	// Suspects are the workers and servers to which this server gives almost no requests, because they fail more than the others.
+	Suspects []Suspect `json:"suspects,omitempty"`
+}
+
+// Suspect is a worker or a server that fails clearly more requests than the others.
+type Suspect struct {
+	Node   string  `json:"node"`
+	Worker string  `json:"worker,omitempty"` // number of the worker; missing for all workers of another server
+	Failed float64 `json:"failed"`           // share of its last requests that failed, from 0 to 1
+	Usual  float64 `json:"usual"`            // the same share of the others
 }
 
 // HungWorker is a worker that accepts no connections, though some wait.

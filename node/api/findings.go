@@ -43,6 +43,7 @@ const (
 // Codes of the findings that code looks for. FindingKinds has all.
 const (
 	FindingWorkerHung = "worker_hung"
+	FindingSuspect    = "suspect"
 	FindingSlow       = "slow"
 	FindingFailing    = "failing"
 	FindingOverloaded = "overloaded"
@@ -57,7 +58,7 @@ func FindingKinds() map[string][]string {
 		SeverityCritical: {FindingMajority, FindingServer, "app_failed", "port_closed", "disk_full", "disk_failing", "secret_unreadable",
 			"no_lease", "pinned_away", "no_instance_serves", "two_primaries"},
 		SeverityWarning: {FindingSlow, FindingFailing, FindingOverloaded, "crash_loop", FindingWorkerHung, "worker_unreachable",
-			"check_failing",
+			"check_failing", FindingSuspect,
 			"unplaced", "refused_release_serves", "server_silent", "peer_ejected", "memory_low", "disk_low", "disk_slow", "descriptors",
 			"configuration_behind", "certificate_missing", "certificate_expiring", "dns_hook", "address", "clock", "logs_lost", "audit_gap",
 			"shared_conflict", "left_full", "notify_failing", FindingOther},

@@ -9,6 +9,7 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/node/api"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -26,6 +27,8 @@ func balanceOf(app spec.App, node string) balancer.Settings {
 	s.Concurrency, s.MaxConnections, s.SoftLimit = b.Concurrency, b.MaxConnections, cmp.Or(b.SoftLimit, b.Concurrency)
 	s.Queue = orNothing(b.Queue, s.Queue)
 	s.QueueTimeout = orNothing(spec.Seconds(b.QueueTimeout), s.QueueTimeout)
+	s.BurstTimeout = orNothing(spec.Seconds(b.QueueTimeout), s.BurstTimeout)
+	s.NoRetry, s.Rolling = b.NoRetry, app.Rollout.Open()
 	s.SlowStart = spec.Seconds(b.SlowStart)
 	s.Draws = orNothing(b.Draws, s.Draws)
 	s.Margin = orNothing(b.Margin, s.Margin)
@@ -48,6 +51,13 @@ func orNothing[T int | float64 | time.Duration](v, def T) T {
 var _ = map[bool]struct{}{false: {}, balancer.PolicyLeastLoad == spec.PolicyLeastLoad && balancer.PolicyRoundRobin == spec.PolicyRoundRobin &&
 	balancer.PolicyLeastConnections == spec.PolicyLeastConnections && balancer.PolicyRandom == spec.PolicyRandom &&
 	balancer.PolicyHash == spec.PolicyHash: {}}
+
+// noteLoop tells the balancer what a worker's event loop has done.
+func (p *Plane) noteLoop(w supervisor.Worker, active, idle time.Duration) {
+	if picker := p.Balancer.Lookup(w.App); picker != nil {
+		picker.SetLoop(w.ID, balancer.LoopTimes{Active: active, Idle: idle})
+	}
+}
 
 // ejectionWarnings name the peers that this node sends nothing to because they did not answer.
 func (p *Plane) ejectionWarnings(now time.Time) []api.Warning {

@@ -24,18 +24,20 @@ func TestBalanceOf(t *testing.T) {
 		"everything": {with(spec.Balance{Policy: spec.PolicyRandom, Concurrency: 1, MaxConnections: 2, SoftLimit: 3, Queue: 4,
 			QueueTimeout: 5, SlowStart: 6, Draws: 7, Margin: 8, ZoneMargin: 9}), func(s *settings) {
 			*s = settings{Policy: balancer.PolicyRandom, Concurrency: 1, MaxConnections: 2, SoftLimit: 3, Queue: 4,
-				QueueTimeout: 5 * time.Second, SlowStart: 6 * time.Second, Draws: 7, Margin: 8, ZoneMargin: 9}
+				QueueTimeout: 5 * time.Second, BurstTimeout: 5 * time.Second,
+				SlowStart: 6 * time.Second, Draws: 7, Margin: 8, ZoneMargin: 9}
 		}},
 		"negative is off": {with(spec.Balance{Queue: -1, QueueTimeout: -1, Draws: -1, Margin: -1, ZoneMargin: -1}),
 			func(s *settings) { *s = settings{Policy: s.Policy} }},
+		"no retry":       {with(spec.Balance{NoRetry: true}), func(s *settings) { s.NoRetry = true }},
 		"concurrency":    {with(spec.Balance{Concurrency: 5}), func(s *settings) { s.Concurrency, s.SoftLimit = 5, 5 }},
 		"sticky address": {siteApp("", spec.Web{Sticky: spec.StickyAddress}), func(s *settings) { s.Policy = balancer.PolicyHash }},
 		"sticky cookie":  {siteApp("", spec.Web{Sticky: spec.StickyCookie}), func(s *settings) { s.Homes = true }},
-		"plain rollout":  {rolling(spec.Rollout{Stable: 1, Nodes: []string{"h1"}}), func(*settings) {}},
+		"plain rollout":  {rolling(spec.Rollout{Stable: 1, Nodes: []string{"h1"}}), func(s *settings) { s.Rolling = true }},
 		"canary here": {rolling(spec.Rollout{Stable: 1, Share: 10, Nodes: []string{"h1", "h2"}}),
-			func(s *settings) { s.Trial = balancer.Trial{Share: 10, Here: true, Nodes: " h1 h2 "} }},
+			func(s *settings) { s.Rolling, s.Trial = true, balancer.Trial{Share: 10, Here: true, Nodes: " h1 h2 "} }},
 		"canary elsewhere": {rolling(spec.Rollout{Stable: 1, Hold: 1, Nodes: []string{"h2"}}),
-			func(s *settings) { s.Trial.Nodes = " h2 " }},
+			func(s *settings) { s.Rolling, s.Trial.Nodes = true, " h2 " }},
 	} {
 		want := balancer.DefaultSettings()
 		tc.change(&want)

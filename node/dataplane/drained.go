@@ -19,14 +19,14 @@ func (r *routes) shut() {
 	r.mu.Lock()
 	var asked []supervisor.Worker
 	for _, w := range r.takes {
-		if w.Channel != nil && r.Proxy.Shares(w.App, w.ID) && w.Channel.Shut() == nil {
+		if w.Channel != nil && r.Proxy.Listeners.Shares(w.App, w.ID) && w.Channel.Shut() == nil {
 			asked = append(asked, w)
 		}
 	}
 	r.mu.Unlock()
 	look := time.NewTicker(drainLook)
 	defer look.Stop()
-	shares := func(w supervisor.Worker) bool { return r.Proxy.Shares(w.App, w.ID) }
+	shares := func(w supervisor.Worker) bool { return r.Proxy.Listeners.Shares(w.App, w.ID) }
 	for end := time.Now().Add(shutLimit); slices.ContainsFunc(asked, shares) && time.Now().Before(end); {
 		<-look.C
 	}
@@ -50,7 +50,7 @@ func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
 	for {
 		changed := p.Changed()
 		// Sharing is asked first: the report that ends it tells of the last connections too, of which Open knows from then on.
-		if !r.Proxy.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.Has(r.o.Folder, w.ID) {
+		if !r.Proxy.Listeners.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.Has(r.o.Folder, w.ID) {
 			return nil
 		}
 		select {

@@ -19,7 +19,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 	b := balancer.New("here")
 	srv := proxy.New(proxy.Options{Balancer: b, Relay: testRelay(t), Logger: hclog.NewNullLogger(), Direct: true})
 	defer srv.Close()
-	if _, err := srv.Listen("app", "key", "tcp", "127.0.0.1:0"); err != nil {
+	if _, err := srv.Listeners.Listen("app", "key", "tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
 	r := newRoutes(base{Balancer: b, Proxy: srv, o: Options{Folder: t.TempDir()}}, nil, forgetful{})
@@ -27,7 +27,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 	b.Picker("app").SetWorkers([]balancer.Worker{{ID: "w"}})
 	for round := range 2000 {
 		r.load(w, nodeipc.Load{})
-		f := srv.Share("app", "key", "w")
+		f := srv.Listeners.Share("app", "key", "w")
 		if f == nil {
 			t.Skip("the kernel does not choose among sockets here")
 		}

@@ -14,7 +14,8 @@ import (
 func (p *Plane) Explain(q api.ExplainQuery) api.Explanation {
 	client, _ := netip.ParseAddr(q.Client) // none is no address
 	e := p.Balancer.Picker(q.App).Explain(balancer.PickInfo{Now: time.Now(), Rand: rand.Uint64(), Client: client}, q.Count)
-	out := api.Explanation{App: q.App, Node: p.cluster.Node, Policy: e.Settings.Policy, Next: p.decision(e.Next), Direct: e.Direct, Hung: p.hung(q.App)}
+	out := api.Explanation{App: q.App, Node: p.cluster.Node, Policy: e.Settings.Policy, Next: p.decision(e.Next), Direct: e.Direct,
+		Hung: p.hung(q.App), Suspects: p.listSuspects(q.App, time.Now())}
 	for _, d := range e.Last {
 		out.Last = append(out.Last, p.decision(d))
 	}
@@ -76,11 +77,13 @@ func reasonOf(d balancer.Decision) string {
 	case balancer.WhyTrial:
 		return "a release that waits to be promoted has its share of the connections, and this one goes to the other"
 	case balancer.WhyFull:
-		return "every worker has max_connections; it waits here until one ends"
+		return "every worker is busy or has max_connections; it waits here until one has room"
 	case balancer.WhyFaster:
 		return "only a slow node has room, and a place at a faster one is free sooner; it waits here"
 	case balancer.WhyLine:
 		return fmt.Sprintf("%d wait already; it waits behind them", d.Waiting)
+	case balancer.WhySuspect:
+		return "the other choice fails more requests than the rest"
 	case balancer.WhyHungHere:
 		return "the workers here accept nothing at this moment"
 	case balancer.WhyHungThere:

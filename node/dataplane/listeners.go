@@ -42,14 +42,14 @@ func (p *Plane) syncListeners(before *spec.Cluster) *spec.Cluster {
 	if len(p.routes.faults()) == 0 { // else another app may wait for a port that the rollout gives up
 		scope.Apps, scope.Limited = c.OnlyRollouts(before)
 	}
-	for _, l := range p.Proxy.Listeners() {
+	for _, l := range p.Proxy.Listeners.List() {
 		if !scope.Has(l.App) {
 			continue
 		}
 		if app, ok := c.Apps.Lookup(l.App); l.App != "" && (!ok || app.Stopped) {
 			p.routes.close(l.App)
 		} else if ok && ModeOf(app) != supervisor.ModeCluster && !wants(c, app, l.Key) && !p.routes.listened(listenKey{l.App, l.Key}) {
-			p.Proxy.Release(l.App, l.Key) // the app's address has changed; giveBack does the same for Node.js workers
+			p.Proxy.Listeners.Release(l.App, l.Key) // the app's address has changed; giveBack does the same for Node.js workers
 		}
 	}
 	for _, name := range p.routes.shared.apps() {
@@ -81,7 +81,7 @@ func (p *Plane) syncListeners(before *spec.Cluster) *spec.Cluster {
 				p.log.Debug("client address cannot be opened", "app", app.Name, "addr", addr, "err", err)
 			}
 			if !slices.Contains(app.Listen, addr) && loopback(host) {
-				p.Proxy.Home(app.Name, key)
+				p.Proxy.Listeners.Home(app.Name, key)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func (p *Plane) Listeners() []api.Listener {
 		return true
 	}
 	var out []api.Listener
-	for _, l := range p.Proxy.Listeners() {
+	for _, l := range p.Proxy.Listeners.List() {
 		out = append(out, api.Listener{App: l.App, Node: p.cluster.Node, Addr: l.Addr.String(), State: api.ListenerOpen, Learned: learned(l.App, l.Key),
 			Key: l.Key, Held: p.routes.listened(listenKey{l.App, l.Key})})
 	}
@@ -39,7 +39,8 @@ func (p *Plane) Listeners() []api.Listener {
 
 // Warnings are what the operator should see to on the data plane of this server.
 func (p *Plane) Warnings(scope api.Scope) []api.Warning {
-	return slices.Concat(p.hungWarnings(), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()), p.shortageWarnings(), p.requests.warnings(), ways{p.requests}.unreached(scope, time.Now()))
+	return slices.Concat(p.hungWarnings(), p.suspectWarnings(time.Now()), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()),
+		p.shortageWarnings(), p.requests.warnings(), ways{p.requests}.unreached(scope, time.Now()))
 }
 
 // Slots returns the slots of the apps in the scope.

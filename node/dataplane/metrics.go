@@ -59,6 +59,8 @@ func (q *requests) counts() []telemetry.Count {
 		telemetry.Total("http_requests_failed_total", "Requests that no worker answered.", func() float64 { return float64(q.engine.Stats().Failed) }),
 		telemetry.Total("http_requests_limited_total", "Requests refused because their client had sent too many for the site.", func() float64 { return float64(q.engine.Stats().Limited) }),
 		telemetry.Total("http_clients_forgotten_total", "Clients dropped early from the full table of the rate limit.", func() float64 { return float64(q.engine.Stats().Forgotten) }),
+		telemetry.Total("http_failures_hidden_total", "5xx responses of suspects that no client saw, because another worker got the request.",
+			func() float64 { return float64(q.engine.Stats().Hidden) }),
 		telemetry.Total("http_requests_retried_total", "Requests that were given to another worker, or on another connection.", func() float64 { return float64(q.engine.Stats().Retried) }),
 		telemetry.Total("http_dial_waits_total", "Requests that waited because 16 connections to the same server were being opened.", func() float64 { return float64(q.engine.Stats().DialWaits) }),
 		telemetry.Gauge("http2_connections", "Clients' connections that speak HTTP/2.", func() float64 { return float64(q.engine.Stats().Sessions) }),

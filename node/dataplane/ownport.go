@@ -36,12 +36,12 @@ func (r ownPorts) listen(k listenKey, host string, port int, only6 bool) (netip.
 		o.confined[k] = true
 	}
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
-	bound, err := r.Proxy.Listen(k.app, k.key, network, addr)
+	bound, err := r.Proxy.Listeners.Listen(k.app, k.key, network, addr)
 	if local := bound.Addr().IsLoopback(); err != nil || confined == local || !confined && !wasConfined {
 		return bound, err
 	}
 	r.stopDirectAccepts(k)
-	return r.Proxy.Move(k.app, k.key, network, addr)
+	return r.Proxy.Listeners.Move(k.app, k.key, network, addr)
 }
 
 // forget drops what is known of an app's listeners.

@@ -129,7 +129,7 @@ func Open(o Options) (*Plane, error) {
 	p.learner.listens = p.routes.listened
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: o.Folder, Node: p.cluster.Node, NodeID: p.cluster.ID, Preload: preload, Keeper: o.Keeper, Cgroups: true,
 		Router: p.routes, Traffic: appTraffic{p.Balancer}, Clients: p.clientsOf, Owner: p.routes.owner,
-		Hooks: supervisor.Hooks{OnLoad: p.routes.load,
+		Hooks: supervisor.Hooks{OnLoad: p.routes.load, OnLoop: p.noteLoop,
 			OnRequests: func(app string, r *stats.Requests) { p.Counters.addReport(p.cluster.State().Apps.Named(app), r) },
 			OnExit:     o.OnExit, Files: o.Files,
 			OnRank: func(w supervisor.Worker) { p.routes.rankWorker(w) }, Others: p.others,
@@ -193,7 +193,7 @@ func (p *Plane) followRollouts(before, c *spec.Cluster) bool {
 	}
 	for _, name := range changed {
 		p.Balancer.Picker(name).Configure(balanceOf(c.Apps.Named(name), p.cluster.Node))
-		p.Proxy.Steer(name)
+		p.Proxy.Listeners.Steer(name)
 	}
 	return p.requests.keep(before, c, changed)
 }

@@ -136,9 +136,9 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 		p.Supervisor.Close(context.Background())
 	})
 	// The ports of the sites are open beforehand, so that the kernel chooses them.
-	tp.http, err = p.Proxy.Listen("", keyWeb, "tcp", "127.0.0.1:0")
+	tp.http, err = p.Proxy.Listeners.Listen("", keyWeb, "tcp", "127.0.0.1:0")
 	must(t, err)
-	tp.https, err = p.Proxy.Listen("", keyWebTLS, "tcp", "127.0.0.1:0")
+	tp.https, err = p.Proxy.Listeners.Listen("", keyWebTLS, "tcp", "127.0.0.1:0")
 	must(t, err)
 	tp.apply(fsm.Command{Set: &fsm.Set{Values: map[string]string{
 		spec.SettingHTTPPort: fmt.Sprint(tp.http.Port()), spec.SettingHTTPSPort: fmt.Sprint(tp.https.Port())}}})
@@ -182,14 +182,14 @@ func (p *testPlane) nodeWorker(app string, slot int) supervisor.Worker {
 // reserve opens a listener of an app on a free port, and returns the query of a worker that asks for it.
 func (p *testPlane) reserve(app, key string) nodeipc.Query {
 	p.t.Helper()
-	at, err := p.Proxy.Listen(app, key, "tcp", "127.0.0.1:0")
+	at, err := p.Proxy.Listeners.Listen(app, key, "tcp", "127.0.0.1:0")
 	must(p.t, err)
 	return nodeipc.Query{Key: key, Address: "127.0.0.1", Port: int(at.Port())}
 }
 
 // openPorts returns the number of an app's open listeners.
 func (p *testPlane) openPorts(app string) (n int) {
-	for _, l := range p.Proxy.Listeners() {
+	for _, l := range p.Proxy.Listeners.List() {
 		if l.App == app {
 			n++
 		}

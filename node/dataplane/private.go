@@ -157,7 +157,7 @@ func (r sitePorts) yield(port int) bool {
 		}
 		yielded = true
 		ownPorts(r).stopDirectAccepts(listenKey{l.App, l.Key})
-		r.Proxy.Unlisten(l.App, l.Key)
+		r.Proxy.Listeners.Unlisten(l.App, l.Key)
 	}
 	return yielded
 }
@@ -165,7 +165,7 @@ func (r sitePorts) yield(port int) bool {
 // regain opens the addresses on which workers were told to listen while their port was that of all sites.
 func (r sitePorts) regain(c *spec.Cluster) {
 	open := make(map[listenKey]bool)
-	for _, l := range r.Proxy.Listeners() {
+	for _, l := range r.Proxy.Listeners.List() {
 		open[listenKey{l.App, l.Key}] = true
 	}
 	lacking := make(map[listenKey]first)

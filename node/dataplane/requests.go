@@ -98,7 +98,7 @@ func (p *Plane) secrets() [][]byte {
 func (q *requests) open(c *spec.Cluster, key, setting string, wanted bool) {
 	addr, now := net.JoinHostPort(q.o.Settings.AppBind, c.Setting(setting)), q.ports[key]
 	if now.addr != "" && (!wanted || now.addr != addr || q.cluster.Draining.Load()) {
-		q.Proxy.Unlisten("", key)
+		q.Proxy.Listeners.Unlisten("", key)
 		now = port{}
 	}
 	if wanted && now.addr == "" && !q.cluster.Draining.Load() {
@@ -124,9 +124,9 @@ func (q *requests) listen(key, addr string, port int) error {
 	if app, held := (sitePorts{q.routes}).holder(port); held {
 		return portOfAppError{app}
 	}
-	_, err := q.Proxy.Listen("", key, "tcp", addr)
+	_, err := q.Proxy.Listeners.Listen("", key, "tcp", addr)
 	if errors.Is(err, unix.EADDRINUSE) && (sitePorts{q.routes}).yield(port) {
-		_, err = q.Proxy.Listen("", key, "tcp", addr)
+		_, err = q.Proxy.Listeners.Listen("", key, "tcp", addr)
 	}
 	return err
 }
@@ -308,14 +308,14 @@ func (p *Plane) Close() error {
 
 // StopAccepting closes all client addresses, and has clients leave that ask one thing after the other; see proxy.Server.StopAccepting.
 func (p *Plane) StopAccepting(match func(app string) bool) {
-	p.Proxy.StopAcceptingFor(match)
+	p.Proxy.Listeners.StopAcceptingFor(match)
 	p.requests.engine.Drain()
 }
 
 // LetGo leaves the client addresses to a successor of this process; see proxy.Server.LetGo.
 func (p *Plane) LetGo() {
 	if len(*p.requests.sites.through.Load()) > 0 { // clients of port 443 are passed to the listeners of such apps
-		p.Proxy.LetGoOf(func(app string) bool { return app == "" })
+		p.Proxy.Listeners.LetGoOf(func(app string) bool { return app == "" })
 		p.requests.greets.awaitSorted()
 	}
 	p.Proxy.LetGo()

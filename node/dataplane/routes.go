@@ -60,7 +60,7 @@ func (r *routes) Route(w supervisor.Worker) {
 		r.learner.learned(w.App, addr, "")
 	}
 	r.shared.restore(w) // it may have been out for a moment only
-	r.Proxy.SetWorker(w.ID, proxyWorker(w))
+	r.Proxy.Workers.Set(w.ID, proxyWorker(w))
 	if w.Adopted && w.Channel != nil {
 		if err := r.Proxy.Recover(w.App, w.ID, w.PID, w.Reports); err != nil {
 			r.log.Warn("connections that a worker has are not counted", "worker", w.ID, "err", err)
@@ -132,7 +132,7 @@ func (r *routes) publish(app string) {
 	}
 	r.Balancer.Picker(app).SetWorkers(out)
 	r.publishDatagrams(app)
-	r.Proxy.Steer(app)
+	r.Proxy.Listeners.Steer(app)
 }
 
 // listens reports whether a Node worker listens on anything: one that closed its servers is given nothing more. The lock is held.
@@ -147,7 +147,7 @@ func (r *routes) listens(app, worker string) bool {
 
 // Ended implements supervisor.Router.
 func (r *routes) Ended(w supervisor.Worker) {
-	r.Proxy.RemoveWorker(w.ID)
+	r.Proxy.Workers.Remove(w.ID)
 	if p := r.Balancer.Lookup(w.App); p != nil {
 		p.Ended(w.ID)
 	}
@@ -216,7 +216,7 @@ func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 func (r *routes) ownSocket(w supervisor.Worker, q nodeipc.Query) *os.File {
 	switch {
 	case q.Own:
-		return r.Proxy.Share(w.App, q.Key, w.ID)
+		return r.Proxy.Listeners.Share(w.App, q.Key, w.ID)
 	case w.Adopted && w.Reports && !r.Proxy.Rejoin(w.App, q.Key, w.ID):
 		_ = w.Channel.Shut() // one that is gone accepts nothing
 	}
@@ -238,9 +238,9 @@ func (r *routes) load(w supervisor.Worker, l nodeipc.Load) {
 	}
 	p.SetDirect(w.ID, balancer.Direct{Open: l.Open, Taken: total(l.Taken), Timed: l.Timed, Spent: time.Duration(l.Spent * float64(time.Millisecond))}, time.Now())
 	if l.Shut {
-		r.Proxy.UnshareAll(w.App, w.ID)
+		r.Proxy.Listeners.UnshareAll(w.App, w.ID)
 	}
-	r.Proxy.Heard(w.App, w.ID, proxy.Accepts{Taken: l.Taken, Held: l.Held})
+	r.Proxy.Listeners.Heard(w.App, w.ID, proxy.Accepts{Taken: l.Taken, Held: l.Held})
 }
 
 // share answers with a socket that all workers of the app have in common.
@@ -278,7 +278,7 @@ func (r *routes) share(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 // Unlisten implements supervisor.Router.
 func (r *routes) Unlisten(w supervisor.Worker, key string) {
 	r.shared.release(listenKey{w.App, key}, w.ID)
-	r.Proxy.Unshare(w.App, key, w.ID)
+	r.Proxy.Listeners.Unshare(w.App, key, w.ID)
 	r.Datagrams.Unshare(datagramsOf(w.App), key, w.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -318,7 +318,7 @@ func (r *routes) open(k listenKey, host string, port int, only6 bool) (netip.Add
 
 // close closes all listeners of an app that is gone or stopped.
 func (r *routes) close(app string) {
-	r.Proxy.Unlisten(app, "")
+	r.Proxy.Listeners.Unlisten(app, "")
 	r.Datagrams.Stop(datagramsOf(app))
 	r.shared.close(app)
 	ownPorts{r}.forget(app)

@@ -78,7 +78,7 @@ func (b base) heldByProgram(app spec.App, addr string) (held, unsure bool) {
 		return app.Service.Occupies(addr, own...), false
 	}
 	key, _, port, _ := keyOf(addr)
-	open := slices.ContainsFunc(b.Proxy.Listeners(), func(l proxy.Listener) bool { return l.App == app.Name && l.Key == key })
+	open := slices.ContainsFunc(b.Proxy.Listeners.List(), func(l proxy.Listener) bool { return l.App == app.Name && l.Key == key })
 	held = !open && !leavesLoopbackFree(port)
 	return held, held
 }
@@ -92,7 +92,7 @@ func leavesLoopbackFree(port int) bool {
 
 // leaveAlone closes a listener, or forgets that it could not be opened.
 func (r *routes) leaveAlone(k listenKey) {
-	r.Proxy.Unlisten(k.app, k.key)
+	r.Proxy.Listeners.Unlisten(k.app, k.key)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.opened(k)
@@ -100,7 +100,7 @@ func (r *routes) leaveAlone(k listenKey) {
 
 func (r *routes) serviceHooks() supervisor.ServiceHooks {
 	hooks := supervisor.ServiceHooks{OnReset: r.resetCarried, Listeners: func(app string) (out []netip.AddrPort) {
-		for _, l := range r.Proxy.Listeners() {
+		for _, l := range r.Proxy.Listeners.List() {
 			if l.App == app {
 				out = append(out, l.Addr)
 			}

@@ -10,6 +10,7 @@ import (
 	"meshnode/balancer/proxy"
 	"meshnode/node/api"
 	"meshnode/node/telemetry"
+	"meshnode/store/spec"
 )
 
 // moreDescriptors is what to do about too few.
@@ -112,8 +113,17 @@ func (p *Plane) crowdWarnings(now time.Time) []api.Warning {
 			out = append(out, api.Warning{Code: api.FindingOverloaded, Requests: uint64(w.Lately), App: app,
 				What: fmt.Sprintf("%s on %s has turned away %d connections or requests lately: more come than its workers serve", app,
 					p.cluster.Node, w.Lately),
-				Remedy: fmt.Sprintf("start more workers (meshnode scale %s +1) or another server; see: meshnode explain %s", word, word)})
+				Remedy: fmt.Sprintf("start more workers (meshnode scale %s +1) or another server; see: meshnode explain %s", word, word) +
+					concurrencyAdvice(p.cluster.State().Apps.Named(app))})
 		}
 	}
 	return out
+}
+
+// concurrencyAdvice names the key that decides how much a worker without an event loop is given.
+func concurrencyAdvice(app spec.App) string {
+	if b := app.Balance; b.Concurrency > 0 && b.MaxConnections == 0 {
+		return fmt.Sprintf("; if a worker can serve more than %d requests at once, raise balance.concurrency", b.Concurrency)
+	}
+	return ""
 }

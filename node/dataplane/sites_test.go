@@ -145,7 +145,7 @@ func testSitePortsOpenWithTheirGate(t *testing.T, p *testPlane) {
 	app := siteApp("web", spec.Web{Hosts: []string{"a.test"}, TLS: spec.TLSOff})
 	app.Clients.ProxyProtocol = []string{spec.AllAddresses}
 	p.put(app)
-	p.Proxy.Unlisten("", keyWeb)
+	p.Proxy.Listeners.Unlisten("", keyWeb)
 	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	must(t, err)
 	defer ln.Close()

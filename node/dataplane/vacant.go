@@ -20,7 +20,7 @@ const vacantFor = 10 * time.Second
 // giveBack closes the client addresses that workers asked for once and do not listen on any more. Other servers open what is in the configuration,
 // so there it is taken away first.
 func (p *Plane) giveBack(c *spec.Cluster, now time.Time) {
-	for _, l := range p.Proxy.Listeners() {
+	for _, l := range p.Proxy.Listeners.List() {
 		k := listenKey{l.App, l.Key}
 		app, ok := c.Apps.Lookup(l.App)
 		if !ok || !p.routes.vacant(k) || p.Supervisor.Coming(l.App) {
@@ -42,12 +42,12 @@ func (p *Plane) giveBack(c *spec.Cluster, now time.Time) {
 			p.routes.occupied(k) // the next look is that much later
 			p.learner.note(learnt{app: l.App, addr: app.Learned[i], gone: true})
 			if moved { // who could reach the old address may not be meant to reach the new one
-				p.Proxy.Unlisten(l.App, l.Key)
+				p.Proxy.Listeners.Unlisten(l.App, l.Key)
 			}
 		default:
 			p.log.Info("an address that the app does not listen on any more is closed", "app", l.App, "addr", l.Addr)
 			p.routes.occupied(k)
-			p.Proxy.Unlisten(l.App, l.Key)
+			p.Proxy.Listeners.Unlisten(l.App, l.Key)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (r *routes) taken(app string, port int) bool {
 
 // at are the listeners on a port.
 func (r *routes) at(port int) []proxy.Listener {
-	return slices.DeleteFunc(r.Proxy.Listeners(), func(l proxy.Listener) bool { return int(l.Addr.Port()) != port })
+	return slices.DeleteFunc(r.Proxy.Listeners.List(), func(l proxy.Listener) bool { return int(l.Addr.Port()) != port })
 }
 
 // owner is an app that has a listener on a port, "" where it is that of all sites.
@@ -125,7 +125,7 @@ func (r *routes) clear(app string, port int) bool {
 			continue
 		}
 		r.log.Info("a port goes to another app", "app", app, "addr", l.Addr, "reason", l.App+" does not listen there any more")
-		r.Proxy.Release(l.App, l.Key)
+		r.Proxy.Listeners.Release(l.App, l.Key)
 		cleared = true
 		for _, addr := range apps.Named(l.App).Learned {
 			if key, _, _, ok := keyOf(addr); ok && key == l.Key {
@@ -145,7 +145,7 @@ func (r *routes) openFor(k listenKey, host string, port int, only6 bool) (netip.
 		bound, err = r.open(k, host, port, only6)
 	}
 	if err == nil && loopback(host) {
-		r.Proxy.Home(k.app, k.key)
+		r.Proxy.Listeners.Home(k.app, k.key)
 	}
 	return bound, err
 }

@@ -28,7 +28,7 @@ func TestPortGoesToAllWorkersOfAnotherApp(t *testing.T) {
 	const host = "127.0.0.81" // on 127.0.0.1, another package's test may take the port between two apps
 	for round := range 20 {
 		former, next := fmt.Sprint("app", round), fmt.Sprint("app", round+1)
-		bound, err := b.Proxy.Listen(former, "key", "tcp", host+":0")
+		bound, err := b.Proxy.Listeners.Listen(former, "key", "tcp", host+":0")
 		if err != nil {
 			t.Fatal(err)
 		}

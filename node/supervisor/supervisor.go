@@ -48,6 +48,8 @@ type Hooks struct {
 	OnDraining func(w Worker, ports []uint16)
 
 	OnLoad func(Worker, nodeipc.Load) // OnLoad is told what Node.js workers report; it must not block. It may be nil.
+	// OnLoop is told what nodeipc.LoopWatcher is. It may be nil.
+	OnLoop func(w Worker, active, idle time.Duration)
 	// OnRequests is told what Node.js workers have counted; it must not block. It may be nil.
 	OnRequests func(app string, r *stats.Requests)
 	OnExit     func(Exit) // OnExit is told of every end of a worker's process; it must not block. It may be nil.

@@ -343,6 +343,12 @@ func (h handler) NotePulse() {
 	}
 }
 
+func (h handler) NoteLoop(active, idle time.Duration) {
+	if h.p.sup.o.OnLoop != nil {
+		h.p.sup.o.OnLoop(h.p.Worker, active, idle)
+	}
+}
+
 func (h handler) Load(l nodeipc.Load) {
 	if h.p.reports.CompareAndSwap(false, true) {
 		h.p.note(func(r *record) { r.Reports = true })

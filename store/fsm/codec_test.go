@@ -126,9 +126,10 @@ func TestPlainFrames(t *testing.T) {
 	checked, single := putOf("web", 0), putOf("web", 0)
 	checked.Put.App.Service.Serves = "postgres-primary"
 	single.Put.App.Service = spec.Service{Serves: "true", OnePrimary: true}
-	unkept := putOf("web", 0)
+	unkept, once := putOf("web", 0), putOf("web", 0)
+	once.Put.App.Balance.NoRetry = true
 	unkept.Put.App.Web.Assets.Keep = -1
-	all = append(all, framed{10, checked}, framed{10, single}, framed{11, unkept})
+	all = append(all, framed{10, checked}, framed{10, single}, framed{11, unkept}, framed{12, once})
 	all = append(all, framed{sixthVersion, deployed}, framed{7, typed}, framed{7, ruled},
 		framed{7, moved}, framed{8, closed})
 	for _, f := range all {

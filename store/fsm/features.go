@@ -28,6 +28,7 @@ func unknownKey(key string) func(*spec.App) string {
 // Features lists them, newest first.
 func Features() []Feature {
 	return []Feature{
+		{Version: 12, UsedBy: func(a *spec.App) bool { return a.Balance.NoRetry }, Refusal: unknownKey("balance.retry")},
 		{Version: 11, UsedBy: func(a *spec.App) bool { return !a.Web.Assets.IsZero() }, Refusal: unknownKey("assets and keep_assets")},
 		{Version: 10, UsedBy: func(a *spec.App) bool { return a.Service.OnePrimary || a.Service.IsBuiltIn() },
 			Refusal: unknownKey("built-in checks and one_primary")},

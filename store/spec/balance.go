@@ -45,6 +45,8 @@ type Balance struct {
 	QueueTimeout float64 `json:"queue_timeout_seconds,omitempty"`
 	// SlowStart is how long a worker that begins to serve gets less than its share, in seconds; 0 for not at all.
 	SlowStart float64 `json:"slow_start_seconds,omitempty"`
+	// NoRetry forbids giving a request to a second worker after the first may have read it.
+	NoRetry bool `json:"no_retry,omitempty"`
 	// Draws is how many peers are compared with the node itself (count).
 	Draws int `json:"draws,omitempty"`
 	// Margin is the gain that a peer must offer, and ZoneMargin the extra gain for another zone, in median service times; negative for none.

@@ -19,13 +19,13 @@ type record struct {
 	status   int
 	cause    string // see Cause; empty for a response of the app
 
-	stalled   bool // the client has held the response up
-	heldBack  bool // the worker has held the body of the request up
-	noWorker  bool // it has had to wait because the app had no worker at all
-	wasQueued bool // it has left the queue to ask the assets
-	dropped   bool // a peer's worker has ended the connection without a response
-	overdue   bool // it was counted as that
-	counted   bool
+	stalled  bool // the client has held the response up
+	heldBack bool // the worker has held the body of the request up
+	noWorker bool // it has had to wait because the app had no worker at all
+	returned bool // it goes back to the peer that has sent it, because the workers here are busy
+	dropped  bool // a peer's worker has ended the connection without a response
+	overdue  bool // it was counted as that
+	counted  bool
 
 	callStatus string // the grpc-status in the head of the answer; a call with messages has it in the trailers
 }
@@ -125,13 +125,8 @@ func appendCause(b []byte, cause string) []byte {
 
 // appendCallStatus appends the status with which a worker has ended a gRPC call, if there is one.
 func appendCallStatus(b []byte, status string, trailers []byte) []byte {
-	for line := range strings.Lines(string(trailers)) {
-		if value, ok := strings.CutPrefix(line, "grpc-status:"); ok {
-			status = strings.TrimSpace(value)
-		}
-	}
-	code, err := strconv.ParseUint(status, 10, 32)
-	if err != nil {
+	code, ok := parseCallStatus(status, trailers)
+	if !ok {
 		return b
 	}
 	return strconv.AppendUint(append(b, `,"grpc_status":`...), code, 10)

@@ -309,9 +309,8 @@ func TestWorkerThatCrashesAsItStartsIsNotBusy(t *testing.T) {
 	ln.Close() // before the worker is ready, or the request could reach its backlog
 	s.wg.Go(func() {
 		picker := s.bal.Picker("shop")
-		// A request looks for a worker twice before it waits.
 		for end := time.Now().Add(limit); time.Now().Before(end); runtime.Gosched() {
-			if len(picker.Explain(balancer.PickInfo{Now: time.Now(), Rand: random()}, 2).Last) == 2 {
+			if len(picker.Explain(balancer.PickInfo{Now: time.Now(), Rand: random()}, 1).Last) == 1 {
 				break
 			}
 		}

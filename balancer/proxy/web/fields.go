@@ -19,6 +19,8 @@ const (
 	fieldCookie  = "Meshnode-Cookie"   // the client's sticky cookie, or "-"; in the answer, the new one
 	fieldNoFiles = "Meshnode-No-Files" // a worker has to answer, even if there is a file
 	fieldLocal   = "Meshnode-Local"    // the address that the client has connected to
+	fieldQueue   = "Meshnode-Queue"    // the request may be returned if the workers are busy; see queueNote
+	fieldReceipt = "Meshnode-Receipt"  // in an interim answer: the target has come to the request
 	fieldFor     = "X-Forwarded-For"   // the same for workers
 	fieldProto   = "X-Forwarded-Proto" // http or https
 	fieldHost    = "X-Forwarded-Host"
@@ -122,3 +124,6 @@ func field(h *http1.Head, name string) []byte {
 
 // refusedAfterDrop is the value of fieldRefused if a worker was given the request, and closed the connection. Older versions ignore it.
 const refusedAfterDrop = "dropped"
+
+// refusedBusy is the value of fieldRefused for a request with fieldQueue that has found the workers busy.
+const refusedBusy = "busy"

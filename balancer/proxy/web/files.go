@@ -53,9 +53,8 @@ func (x *exchange) recheckAssets() bool {
 	if end < 0 || x.site.Files.Look(target[:end]) != MaybeAsset {
 		return false
 	}
-	x.about.sources.recheck, x.record.wasQueued = false, x.waiter != nil
+	x.about.sources.recheck = false
 	x.release(balancer.DoneInfo{})
-	x.life++ // a wake-up that is still on its way must not place the request a second time
 	x.find(string(target[:end]))
 	return true
 }

@@ -99,20 +99,21 @@ func TestRequestReturnsToAFullQueueAfterAskingTheAssets(t *testing.T) {
 	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}})
 	p, claim := s.addBusyWorker()
 	conn := s.send("GET /other HTTP/1.1\r\n" + shopEnd)
-	s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiter != nil })
-	var other *balancer.Waiter
-	var err error
+	s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiting })
+	var other balancer.Attempt
+	var step balancer.Step
 	s.onLoop(func(c *client) bool {
 		files.rolledBack.Store(true)
 		c.x.place()
-		other, err = p.Wait(time.Now(), false, nil)
+		other.Came = time.Now()
+		step = p.Next(&other, sleeper{}, balancer.PickInfo{Now: time.Now()})
 		return true
 	})
-	if err != nil {
-		t.Fatalf("another client cannot take the place: %v", err)
+	if !step.Waits() {
+		t.Fatalf("another client cannot take the place: %v", step.Err)
 	}
-	defer p.Leave(other, false)
-	s.onLoop(func(c *client) bool { return c.x == nil || c.x.waiter != nil })
+	defer p.Leave(&other)
+	s.onLoop(func(c *client) bool { return c.x == nil || c.x.waiting })
 	claim.Done(balancer.DoneInfo{Now: time.Now()})
 	if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.1 200") {
 		t.Errorf("got %q, %v; want the worker's answer", got, err)

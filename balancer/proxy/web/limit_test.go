@@ -74,13 +74,16 @@ func TestRepeatsAreBounded(t *testing.T) {
 		kind          balancer.Kind
 		safe, crashed bool
 		want          int
+		noRetry       bool
 	}{
-		{balancer.KindWorker, true, false, 1}, {balancer.KindPeer, true, false, 2},
-		{balancer.KindWorker, true, true, 0}, {balancer.KindPeer, false, false, 0},
+		{balancer.KindWorker, true, false, 1, false}, {balancer.KindPeer, true, false, 2, false},
+		{balancer.KindWorker, true, true, 0, false}, {balancer.KindPeer, false, false, 0, false},
+		{balancer.KindWorker, true, false, 0, true},
 	} {
-		r, got := requestInfo{safe: c.safe}, 0
+		x, got := &exchange{about: requestInfo{safe: c.safe}, site: &Site{Picker: balancer.New("a").Picker("shop")}}, 0
+		x.site.Picker.Configure(balancer.Settings{NoRetry: c.noRetry})
 		up := &upstream{t: target{Target: balancer.Target{Kind: c.kind}}, way: Way{Crashed: func() bool { return c.crashed }}}
-		for got < 5 && r.mayRepeat(up) {
+		for got < 5 && x.mayRepeat(up) {
 			got++
 		}
 		if got != c.want {

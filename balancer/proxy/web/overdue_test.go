@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/balancer"
 	"meshnode/balancer/stats"
 )
 
@@ -25,7 +26,7 @@ func askCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFu
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(patience + 2*limit))
+	_ = c.SetDeadline(time.Now().Add(balancer.Patience + 2*limit))
 	if _, err := io.WriteString(c, "GET / HTTP/1.1\r\n"+shopEnd); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"meshnode/balancer"
 )
 
 func TestRequestWaitsLongerForAComingWorker(t *testing.T) {
@@ -26,12 +28,12 @@ func TestRequestWaitsLongerForAComingWorker(t *testing.T) {
 				return false
 			}
 			setComing(coming)
-			c.x.came = time.Now().Add(-limit / 4)
+			c.x.cameAt(time.Now().Add(-limit / 4))
 			if c.x.place(); c.x == nil {
 				t.Errorf("coming = %v: refused after %v", coming, limit/4)
 				return true
 			}
-			c.x.came = time.Now().Add(-limit)
+			c.x.cameAt(time.Now().Add(-limit))
 			if c.x.place(); c.x != nil {
 				t.Errorf("coming = %v: still waits after %v", coming, limit)
 			}
@@ -93,3 +95,15 @@ func TestInterimAnswersAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// cameAt makes a waiting request older.
+func (x *exchange) cameAt(at time.Time) {
+	x.site.Picker.Leave(&x.way)
+	x.way.Came, x.way.Deadline = at, at.Add(balancer.Patience)
+}
+
+// sleeper is a client that keeps its place in the queue, and never looks.
+type sleeper struct{}
+
+func (sleeper) WakeFunc() func()     { return func() {} }
+func (sleeper) IsWorkerComing() bool { return false }

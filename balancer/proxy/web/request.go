@@ -12,9 +12,11 @@ import (
 type requestInfo struct {
 	client   netip.AddrPort
 	minor    byte
-	headOnly bool   // its head alone is asked for
-	ends     bool   // the client's connection ends with it
-	safe     bool   // it may be sent twice
+	headOnly bool // its head alone is asked for
+	ends     bool // the client's connection ends with it
+	safe     bool // it may be sent twice
+	readOnly bool // it is a GET, HEAD or OPTIONS without a body
+	queue    queueNote
 	upgrade  []byte // the protocols that the client offers to change to; nil = none
 	holds    bool   // a peer holds the body back until there is a worker
 	trailers bool   // fields behind a body in chunks are taken
@@ -38,6 +40,9 @@ func (x *exchange) describe(r *http1.Request, m *routing) {
 	c, fromPeer := x.c, x.c.arrival.Peer != ""
 	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrade: bytes.Clone(r.Switch),
 		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site), sources: m.sources}
+	if fromPeer {
+		x.about.queue = parseQueueNote(field(&r.Head, fieldQueue))
+	}
 	grpc := x.hasGRPCWorkers()
 	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
 	if m.site.Cookie {
@@ -60,6 +65,7 @@ func (x *exchange) describe(r *http1.Request, m *routing) {
 	}
 	r.Underscores = grpc || fromPeer // the site's own request_headers may have them
 	x.request.begin(&r.Head, r.Body, true)
+	x.about.readOnly = x.request.over && x.about.safe && string(r.Method) != "PUT" && string(r.Method) != "DELETE"
 	if r.Body == http1.Chunked && !fromPeer {
 		x.request.skipTrailers(isForgedTrailer)
 	}

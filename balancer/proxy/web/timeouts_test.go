@@ -194,10 +194,9 @@ func TestQueueOfRequests(t *testing.T) {
 	for _, end := range []string{"room", "timeout", "client leaves"} {
 		t.Run(end, func(t *testing.T) {
 			s := newSite(t, "a")
-			p, claim := s.addBusyWorker()
-			set := p.Settings()
+			_, claim := s.addBusyWorker()
 			conn := s.send(request)
-			s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiter != nil })
+			s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiting })
 			if got := s.ask(request); !strings.Contains(got, textBusy) {
 				t.Errorf("beyond the queue: got %q, want %q", got, textBusy)
 			}
@@ -207,8 +206,8 @@ func TestQueueOfRequests(t *testing.T) {
 				status = "HTTP/1.1 200"
 				claim.Done(balancer.DoneInfo{Now: time.Now()})
 			case "timeout":
-				status, want.TimedOut, set.QueueTimeout = "HTTP/1.1 503", 1, time.Nanosecond
-				s.onLoop(func(c *client) bool { p.Configure(set); c.x.place(); return true })
+				status, want.TimedOut = "HTTP/1.1 503", 1
+				s.onLoop(func(c *client) bool { c.x.way.Deadline = time.Now(); c.x.place(); return true })
 			default:
 				s.onLoop(func(c *client) bool { c.sock.Close(true); return true })
 			}

@@ -50,6 +50,14 @@ func explanationText(e api.Explanation) string {
 	for _, h := range e.Hung {
 		b.WriteString(wrapped(fmt.Sprintf("worker %s here hangs for %s, and is asked only where nobody else can be: %s", h.Worker, figureTime(h.For), h.Reason), 0))
 	}
+	for _, s := range e.Suspects {
+		name := "the server " + s.Node
+		if s.Worker != "" {
+			name = "worker " + s.Worker + " here"
+		}
+		b.WriteString(wrapped(fmt.Sprintf("%s is a suspect, and gets almost no requests: %.0f %% of its last ones failed, and %.0f %% of "+
+			"the others'", name, 100*s.Failed, 100*s.Usual), 0))
+	}
 	if len(e.Last) > 0 {
 		b.WriteString("\nthe last ones, the newest first, times in UTC; in brackets how old a report was:\n")
 	}

@@ -28,20 +28,30 @@ const versionEnd = 3
 // versionAsks is the first version that takes the client's address from each request; see Note.
 const versionAsks = 4
 
+// versionReceipts is the first version that gives a receipt for a request when it is asked to.
+const versionReceipts = 5
+
+// LoopWatcher is a Handler that is told for how long a worker's event loop has worked and waited in its life. Both are 0 unless exactly
+// one process listens, and gives receipts. It must not block.
+type LoopWatcher interface {
+	NoteLoop(active, idle time.Duration)
+}
+
 // PulseWatcher is a Handler that is told of each message of a preload script, after Awaited has taken it in. It must not block.
 type PulseWatcher interface{ NotePulse() }
 
 // pulse is what is known of the worker's event loop; guarded by the channel's lock.
 type pulse struct {
-	preload bool      // the preload said hello: it answers
-	asks    bool      // and it takes the client's address from each request (Note.Requests)
-	pings   int64     // sent so far; a worker is asked again only once it has answered
-	asked   time.Time // when the ping was sent that is not answered yet; zero = none
-	ends    bool      // and it takes "end"
-	load    bool      // the preload reports its load
-	beat    time.Time // when it did so last; zero = never
-	loop    loop
-	resting bool // it reports only when it is pinged
+	preload  bool      // the preload said hello: it answers
+	asks     bool      // and it takes the client's address from each request (Note.Requests)
+	receipts bool      // and it gives receipts
+	pings    int64     // sent so far; a worker is asked again only once it has answered
+	asked    time.Time // when the ping was sent that is not answered yet; zero = none
+	ends     bool      // and it takes "end"
+	load     bool      // the preload reports its load
+	beat     time.Time // when it did so last; zero = never
+	loop     loop
+	resting  bool // it reports only when it is pinged
 }
 
 // loop is how busy an event loop is.
@@ -183,6 +193,7 @@ func (c *Channel) heard(m inbound) {
 	switch m.Act {
 	case "hello":
 		c.pulse.preload, c.pulse.asks = true, m.Version >= versionAsks
+		c.pulse.receipts = m.Version >= versionReceipts
 		c.pulse.load, c.pulse.ends = m.Version >= versionLoad, m.Version >= versionEnd
 	case "load":
 		if m.Load != nil {
@@ -192,6 +203,7 @@ func (c *Channel) heard(m inbound) {
 	}
 	if m.Act == "pong" || m.Act == "load" && m.N != 0 { // a resting worker's report is its pong
 		c.pulse.preload, c.pulse.ends, c.pulse.asks = true, m.Ends, m.Version >= versionAsks
+		c.pulse.receipts = m.Version >= versionReceipts
 		if m.N == c.pulse.pings {
 			c.pulse.asked = time.Time{}
 		}
@@ -223,4 +235,21 @@ func (m member) NotePulse() {
 	if watcher, ok := m.f.handler.(PulseWatcher); ok {
 		watcher.NotePulse()
 	}
+	if watcher, ok := m.f.handler.(LoopWatcher); ok {
+		watcher.NoteLoop(m.f.readLoop())
+	}
+}
+
+func (f *Family) readLoop() (active, idle time.Duration) {
+	all := f.judged()
+	if len(all) == 0 || slices.ContainsFunc(all, func(c *Channel) bool { return c != all[0] }) {
+		return 0, 0
+	}
+	c := all[0]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.pulse.receipts {
+		return 0, 0
+	}
+	return time.Duration(c.pulse.loop.active * float64(time.Millisecond)), time.Duration(c.pulse.loop.idle * float64(time.Millisecond))
 }

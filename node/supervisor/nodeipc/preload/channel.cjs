@@ -27,7 +27,7 @@ function listen(take) {
       reporter.tell();
     }
   });
-  send({ ...ours, act: 'hello', version: 4 });
+  send({ ...ours, act: 'hello', version: 5 });
 }
 
 module.exports = { send, reporter, listen };

@@ -12,7 +12,7 @@ function hear(message, handle, send, reporter) {
   if (message.cmd === ours.cmd) {
     if (message.act === 'drain' || message.act === 'shut') reporter.draining = true;
     if (!message.rest) reporter.wake();
-    const pong = { ...ours, act: 'pong', n: message.n, ends: true, version: 4 };
+    const pong = { ...ours, act: 'pong', n: message.n, ends: true, version: 5 };
     if (message.rest) reporter.rest(pong);
     else if (message.act === 'ping') send(pong);
     else if (message.act === 'drain') drain();

@@ -40,7 +40,7 @@ class Link {
     });
     this.socket.on('error', ({ code }) => { this.code = code; }).once('close', () => this.lost());
     this.socket.connect({ path: MESHNODE_IPC });
-    this.send({ ...ours, act: 'hello', version: 4 });
+    this.send({ ...ours, act: 'hello', version: 5 });
     this.reporter = new Reporter((message, done) => this.send(message, done));
   }
 

@@ -4,6 +4,10 @@
 const rawName = 'Meshnode-Client';
 const name = rawName.toLowerCase();
 const shared = Symbol('meshnode'); // on a handle: the client of its last request
+const askReceipt = ' receipt'; // follows the client's address
+const receipt = 'HTTP/1.1 102 Processing\r\nMeshnode-Receipt: 1\r\n\r\n';
+const { setImmediate } = globalThis; // an app's tests may put another one in its place
+let owed = [];
 let keys = null; // of a request's private properties
 let listening = false;
 
@@ -31,11 +35,24 @@ function parseClient(client) {
   return { address: client.slice(0, colon), family: 'IPv4', port };
 }
 
+// meshnode holds further requests back until the event loop has dealt with this one. The answer shows that, or else a receipt.
+function giveReceipts() {
+  const all = owed;
+  owed = [];
+  for (const { socket, written } of all) {
+    if (socket.writable && socket.bytesWritten === written) socket.write(receipt, 'latin1');
+  }
+}
+
 function onStart({ request, socket }) {
   const handle = socket._handle;
   const last = handle ? handle[shared] : undefined;
   if (last === undefined || request.rawHeaders[0] !== rawName) return;
-  const client = request.rawHeaders[1];
+  let client = request.rawHeaders[1];
+  if (client.endsWith(askReceipt)) {
+    client = client.slice(0, -askReceipt.length);
+    if (owed.push({ socket, written: socket.bytesWritten }) === 1) setImmediate(giveReceipts);
+  }
   removeHeader(request);
   // Frameworks ask the socket whether the client speaks TLS, unless they trust the address that it has as a proxy's.
   socket.encrypted = request.headers['x-forwarded-proto'] === 'https' || undefined;

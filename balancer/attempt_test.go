@@ -1,0 +1,124 @@
+package balancer
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestHowLongAClientWaits(t *testing.T) {
+	request, forwarded := PickInfo{Request: true}, PickInfo{LocalOnly: true}
+	noWorker := func(*rig) {}
+	fullWindow := func(r *rig) { r.p.SetWorkers([]Worker{{ID: "w", Window: 1}}); r.must(PickInfo{}, "w") }
+	atLimit := func(r *rig) {
+		set := limited(1)
+		set.QueueTimeout = 2 * time.Second
+		r.p.Configure(set)
+		fullWindow(r)
+	}
+	busyLoop := func(r *rig) { r.addLoop("w", 20*ms); r.must(request, "w") }
+	for name, c := range map[string]struct {
+		prepare func(*rig)
+		info    PickInfo
+		comes   bool
+		want    time.Duration
+	}{
+		"no worker":                    {noWorker, PickInfo{}, false, Patience},
+		"a worker comes":               {noWorker, PickInfo{}, true, ComingLimit},
+		"a worker takes nothing":       {fullWindow, PickInfo{}, true, Patience},
+		"explicit limit":               {atLimit, request, true, 2 * time.Second},
+		"busy loop":                    {busyLoop, request, false, DefaultBurstTimeout},
+		"forwarded, no worker":         {noWorker, forwarded, true, 0},
+		"forwarded, explicit limit":    {atLimit, forwarded, false, 0},
+		"forwarded, it takes nothing":  {fullWindow, forwarded, false, Patience},
+		"forwarded request, busy loop": {busyLoop, PickInfo{Request: true, LocalOnly: true}, false, PeerHold / 5},
+	} {
+		r := newRig(t)
+		c.prepare(r)
+		w := r.newWaiter(c.info)
+		w.comes = c.comes
+		step := r.next(w)
+		for ; step.Waits(); step = r.next(w) {
+			r.n = step.Until
+		}
+		if took := r.n.Sub(w.Came); step.Err == nil || took != c.want || w.lane != nil {
+			t.Errorf("%s: %v after %v, want a refusal after %v", name, step.Err, took, c.want)
+		}
+	}
+}
+
+func TestNewWorkerWakesAllThatWait(t *testing.T) {
+	r := newRig(t)
+	first, second := r.newWaiter(PickInfo{}), r.newWaiter(PickInfo{Request: true})
+	r.waitsOn(first, ErrNoTarget)
+	r.waitsOn(second, ErrNoTarget)
+	if r.p.SetWorkers([]Worker{{ID: "w"}}); !signalled(first) || !signalled(second) {
+		t.Error("both are to be woken")
+	}
+	r.gets(second, "w")
+}
+
+// Else two such clients would wake each other without end.
+func TestClientThatAllHaveRefusedRests(t *testing.T) {
+	r := newRig(t, Worker{ID: "w"})
+	w := r.newWaiter(PickInfo{})
+	w.Tried = []string{"w"}
+	r.waitsOn(w, ErrNoTarget)
+	if r.must(PickInfo{}, "w").Done(DoneInfo{Now: r.n}); signalled(w) {
+		t.Error("a change has woken it")
+	}
+	r.gets(w, "w")
+}
+
+// A target that refuses at once looks idle, and would use up the request's tries.
+func TestRequestWaitsForABusyWorkerRatherThanAskOneThatRefused(t *testing.T) {
+	r := newRig(t)
+	r.addLoop("busy", 20*ms)
+	ahead := r.must(PickInfo{Request: true}, "busy")
+	r.p.SetWorkers([]Worker{{ID: "busy"}, {ID: "deaf"}})
+	w := r.newWaiter(PickInfo{Request: true})
+	w.Tried = []string{"deaf"}
+	r.waitsOn(w, ErrFull)
+	r.waitsOn(w, ErrFull)
+	ahead.Received(r.n, false)
+	r.gets(w, "busy")
+}
+
+func TestPeersRequestDoesNotStarveBehindYoungerOnes(t *testing.T) {
+	r := newRig(t)
+	r.addLoop("w", 20*ms)
+	ahead := r.must(PickInfo{Request: true}, "w")
+	local, older, younger := r.newWaiter(PickInfo{Request: true}), r.newWaiter(forwardedRequest), r.newWaiter(forwardedRequest)
+	older.Came, younger.Came = r.n.Add(-ms), r.n.Add(ms)
+	for _, w := range []*waiter{local, younger, older} {
+		r.waitsOn(w, ErrFull)
+	}
+	ahead.Received(r.n, false)
+	r.gets(older, "w").Received(r.n, false)
+	r.waitsOn(younger, ErrFull)
+	r.gets(local, "w")
+}
+
+func TestLineThatMovesOutlastsOnlyTheDefaultTimeout(t *testing.T) {
+	for burst, want := range map[time.Duration]int{DefaultBurstTimeout: 20, DefaultQueueTimeout: 9} {
+		r, set := newRig(t, Worker{ID: "w"}), limited(1)
+		set.Queue, set.BurstTimeout = 100, burst
+		r.p.Configure(set)
+		has, served := r.must(PickInfo{}, "w"), 0
+		var line []*waiter
+		for range 20 {
+			line = append(line, r.newWaiter(PickInfo{}))
+			r.waitsOn(line[len(line)-1], ErrFull)
+		}
+		for len(line) > 0 {
+			r.n = r.n.Add(510 * ms)
+			if line = slices.DeleteFunc(line, func(w *waiter) bool { return !r.next(w).Waits() }); len(line) > 0 {
+				has.Done(DoneInfo{Now: r.n})
+				has, line, served = r.gets(line[0], "w"), line[1:], served+1
+			}
+		}
+		if served != want {
+			t.Errorf("with a limit of %v: %d of 20 were served, want %d", burst, served, want)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package balancing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
+)
+
+// get returns the response to a GET, whose body it has read.
+func get(ctx context.Context, c *http.Client, url string) (res *http.Response, body string, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, "", err
+	}
+	if res, err = c.Do(request); err != nil {
+		return nil, "", err
+	}
+	defer res.Body.Close()
+	raw, err := io.ReadAll(res.Body)
+	return res, string(raw), err
+}
+
+func TestFailingServerIsNamedAndAvoidedUntilItRecovers(t *testing.T) {
+	lab.Beside(t)
+	dir := fixture.WriteFiles(t, map[string]string{"fault": "h1 errors"})
+	fault := filepath.Join(dir, "fault")
+	l, nodes := suite.StartSites(t, "-path", "/", "-env", "FAULT_FILE="+fault, lab.App(t, "traffic.js"))
+	c := l.Client(false)
+	ask := func() (status int, server string) {
+		res, body, err := get(t.Context(), c, nodes[0].URL(80, "/?wait=1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return res.StatusCode, body
+	}
+	lab.Eventually(t, time.Minute, func() error {
+		for range 10 {
+			ask()
+		}
+		if out := nodes[0].Must("explain", "web").Out; strings.Count(out, "is a suspect") != 2 {
+			return errors.New(out)
+		}
+		return nil
+	})
+	for range 100 {
+		if status, server := ask(); status != http.StatusOK {
+			t.Fatalf("status %d from %s", status, server)
+		}
+	}
+	suite.AwaitOutput(t, nodes[1], "web/0 on h1 fails more requests", "status")
+	suite.AwaitOutput(t, nodes[1], "on h1 fails more requests", "events")
+	fixture.RunShell(t, dir, ": >fault")
+	lab.Eventually(t, 30*time.Second, func() error {
+		for range 10 {
+			ask()
+		}
+		if out := nodes[0].Must("explain", "web").Out; strings.Contains(out, "is a suspect") {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+func startOneWorker(t *testing.T) (*lab.Lab, *lab.Node) {
+	t.Helper()
+	lab.NeedNode(t)
+	l := lab.New(t, 1)
+	n := l.Cluster()[0]
+	n.Must("start", "-n", "web", "-i", "1", "-path", "/", lab.App(t, "traffic.js"))
+	suite.Ready(t, n, 1, 20*time.Second)
+	return l, n
+}
+
+// One worker can serve 20 of these requests a second, and gets 100. Inside the worker, they would be answered later and later.
+func TestLastingOverloadRefusesTheSurplus(t *testing.T) {
+	lab.Beside(t)
+	l, n := startOneWorker(t)
+	c := l.Client(false)
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	var refused, servedSince atomic.Int64
+	next := time.NewTicker(10 * time.Millisecond)
+	defer next.Stop()
+	for over := time.Now().Add(40 * time.Second); servedSince.Load() < 20; <-next.C {
+		if time.Now().After(over) {
+			t.Fatalf("%d requests were refused, and %d served since", refused.Load(), servedSince.Load())
+		}
+		clients.Go(func() {
+			sheds := refused.Load() > 0
+			switch res, _, err := get(ctx, c, n.URL(80, "/?block=50")); {
+			case err != nil:
+			case res.StatusCode == http.StatusServiceUnavailable && res.Header.Get("Retry-After") != "":
+				refused.Add(1)
+			case res.StatusCode != http.StatusOK:
+				t.Errorf("status %d, %v", res.StatusCode, res.Header)
+			case sheds:
+				servedSince.Add(1)
+			}
+		})
+	}
+	suite.AwaitOutput(t, n, "more come than its workers serve", "status")
+}
+
+// If each held a place, 200 polls of two seconds would take minutes. A handler may also set its head, and send it only with the body.
+func TestLongPollsHoldNoPlace(t *testing.T) {
+	lab.Beside(t)
+	l, n := startOneWorker(t)
+	c := l.Client(false)
+	for range 20 { // so that the node takes a request for heavy
+		if _, _, err := get(t.Context(), c, n.URL(80, "/?block=20")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
+	defer stop()
+	var polls sync.WaitGroup
+	for i := range 200 {
+		polls.Go(func() {
+			res, body, err := get(ctx, c, n.URL(80, fmt.Sprint("/?wait=2000&", []string{"head", "plain"}[i%2])))
+			if err != nil || res.StatusCode != http.StatusOK || body != "h1" {
+				t.Errorf("poll %d: %q, %v", i, body, err)
+			}
+		})
+	}
+	polls.Wait()
+}

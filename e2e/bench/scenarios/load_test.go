@@ -1,0 +1,68 @@
+package scenarios
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"meshnode/balancer/sim/traffic"
+	"meshnode/e2e/lab"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	lab.Cleanup()
+	os.Exit(code)
+}
+
+// fetch returns the status and the body of a GET. The status is 0 if no whole answer has come within the limit.
+func fetch(c *http.Client, url string, limit time.Duration) (status int, body string) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 0, ""
+	}
+	res, err := c.Do(request)
+	if err != nil {
+		return 0, ""
+	}
+	defer res.Body.Close()
+	raw, err := io.ReadAll(res.Body)
+	if err != nil {
+		return 0, ""
+	}
+	return res.StatusCode, string(raw)
+}
+
+// send sends each request at its time, whatever has become of the earlier ones. A time counts from the planned start.
+func send(c *http.Client, requests []traffic.Request, patience time.Duration, urlOf func(traffic.Request) string) *traffic.Result {
+	result := &traffic.Result{Length: requests[len(requests)-1].At}
+	var mu sync.Mutex // guards result
+	var all sync.WaitGroup
+	begun := time.Now()
+	for _, r := range requests {
+		time.Sleep(time.Until(begun.Add(r.At)))
+		all.Go(func() {
+			status, body := fetch(c, urlOf(r), time.Until(begun.Add(r.At+patience+r.Wait)))
+			server := 0
+			if body == faultyName {
+				server = traffic.Faulty
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			result.Add(r, status, server, time.Since(begun))
+		})
+	}
+	all.Wait()
+	return result
+}
+
+// newClient keeps its connections, as many as it needs.
+func newClient(l *lab.Lab) *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: l.DialContext, MaxIdleConnsPerHost: 4096}}
+}

@@ -1,0 +1,160 @@
+package scenarios
+
+import (
+	"flag"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"meshnode/balancer/sim/traffic"
+	"meshnode/e2e/lab"
+)
+
+var length = flag.Duration("length", 12*time.Second, "how long each scenario sends requests")
+
+const faultyName = "h2"
+
+// Ports of the workers that are not meshnode's, and of their fronts.
+const (
+	clusterPort  = 4000 // Node's cluster module, behind NGINX
+	workerPort   = 4001 // and the next, behind HAProxy
+	nginxPort    = 8000
+	firstHAProxy = 8001 // one for each scenario
+)
+
+// stand is three servers with three sets of workers, and a fourth for NGINX and HAProxy.
+type stand struct {
+	lab   *lab.Lab
+	dir   string
+	front *lab.Host
+}
+
+func newStand(b *testing.B) *stand {
+	lab.NeedNode(b)
+	s := &stand{lab: lab.New(b, traffic.Servers), dir: b.TempDir()}
+	for _, program := range []string{"nginx", "haproxy"} {
+		if _, err := exec.LookPath(program); err != nil || !s.lab.Spaces() {
+			b.Skip("needs root, and: apt-get install nginx-light haproxy")
+		}
+	}
+	fault, app := s.write(b, "fault", ""), lab.App(b, "traffic.js")
+	nodes := s.lab.Cluster()
+	nodes[0].Must("start", "-n", "web", "-i", fmt.Sprint(traffic.Workers), "-path", "/", "-env", "FAULT_FILE="+fault, app)
+	var upstreams, workers []string
+	for _, n := range nodes {
+		env := []string{"env", "SERVER=" + n.Name, "FAULT_FILE=" + fault}
+		start(b, n.Host, append(env, fmt.Sprint("APP_PORT=", clusterPort), fmt.Sprint("FORK=", traffic.Workers), "node", app)...)
+		upstreams = append(upstreams, fmt.Sprintf("server %s:%d;", n.IP, clusterPort))
+		for i := range traffic.Workers {
+			start(b, n.Host, append(env, fmt.Sprint("APP_PORT=", workerPort+i), fmt.Sprint("WORKER=", i), "node", app)...)
+			workers = append(workers, fmt.Sprintf(" server %s-%d %s:%d", n.Name, i, n.IP, workerPort+i))
+		}
+	}
+	s.front = s.lab.AddHost()
+	start(b, s.front, "nginx", "-e", "stderr", "-c", s.write(b, "nginx.conf", fmt.Sprintf(nginxFile, s.dir, strings.Join(upstreams, " "), nginxPort)))
+	start(b, s.front, "haproxy", "-f", s.write(b, "haproxy.cfg", haproxyFile(workers)))
+	time.Sleep(3 * time.Second) // for the starts to end, and for HAProxy's checks
+	return s
+}
+
+const nginxFile = `daemon off; pid %s/nginx.pid; error_log /dev/null; worker_rlimit_nofile 16384; events { worker_connections 8192; }
+http { access_log off; upstream app { %s keepalive 64; }
+  server { listen %d; location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; } } }`
+
+func haproxyFile(workers []string) string {
+	var text strings.Builder
+	text.WriteString("global\n maxconn 4000\ndefaults\n mode http\n balance leastconn\n http-reuse always\n")
+	text.WriteString(" timeout connect 2s\n timeout client 30s\n timeout server 30s\n")
+	for i, s := range traffic.Scenarios() {
+		fmt.Fprintf(&text, "listen %s\n bind :%d\n", s.Name, firstHAProxy+i)
+		if t := s.HAProxy; t.MaxConn > 0 {
+			fmt.Fprintf(&text, " timeout queue %d\n default-server maxconn %d\n", t.QueueTimeout.Milliseconds(), t.MaxConn)
+		} else if t.Observes {
+			text.WriteString(" option httpchk GET /\n timeout check 500ms\n")
+			text.WriteString(" default-server check inter 500ms observe layer7 error-limit 5 on-error mark-down\n")
+		}
+		text.WriteString(strings.Join(workers, "\n") + "\n")
+	}
+	return text.String()
+}
+
+func (s *stand) write(b *testing.B, name, text string) string {
+	path := filepath.Join(s.dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		b.Error(err)
+	}
+	return path
+}
+
+// start runs a program on a host until the benchmark ends.
+func start(b *testing.B, h *lab.Host, args ...string) {
+	c := h.Command(args[0], args[1:]...)
+	c.Stderr, c.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true}
+	if err := c.Start(); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		_ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL)
+		_ = c.Wait() // it was killed
+	})
+}
+
+func pathOf(r traffic.Request, entry string) string {
+	if r.Broken {
+		return "/broken"
+	}
+	query := url.Values{}
+	for name, d := range map[string]time.Duration{"block": r.Block, "wait": r.Wait, "then": r.Then} {
+		query.Set(name, fmt.Sprintf("%.1f", d.Seconds()*1000))
+	}
+	if r.Calls {
+		query.Set("call", entry)
+	}
+	return "/?" + query.Encode()
+}
+
+// measure sends a scenario's requests to some entries.
+func (s *stand) measure(b *testing.B, scenario traffic.Scenario, entries ...string) *traffic.Result {
+	s.write(b, "fault", faultyName+" "+string(scenario.Fault))
+	time.Sleep(500 * time.Millisecond) // the workers read the file every 200 ms
+	if scenario.Fault == traffic.Recover {
+		defer time.AfterFunc(traffic.RecoversAt, func() { s.write(b, "fault", "") }).Stop()
+	}
+	c := newClient(s.lab)
+	defer c.CloseIdleConnections()
+	return send(c, scenario.Requests(*length, 1), scenario.Patience, func(r traffic.Request) string {
+		entry := entries[r.Entrance%len(entries)]
+		return "http://" + entry + pathOf(r, entry)
+	})
+}
+
+// BenchmarkScenarios prints a row for each scenario: the share of good answers and their p95, for each contender.
+func BenchmarkScenarios(b *testing.B) {
+	s := newStand(b)
+	var sites []string
+	for i := range traffic.Servers {
+		sites = append(sites, s.lab.Host(i+1).IP+":80")
+	}
+	fmt.Println("| scenario | meshnode, one entry | three entries | NGINX and `cluster` | HAProxy, tuned for the row | missed |")
+	for i, scenario := range traffic.Scenarios() {
+		b.Run(scenario.Name, func(b *testing.B) {
+			row := fmt.Sprintf("| `%s`: %s |", scenario.Name, scenario.What)
+			// NGINX comes last, because its workers go on with what their clients have given up.
+			one, theirs := s.measure(b, scenario, sites[0]), s.measure(b, scenario, fmt.Sprint(s.front.IP, ":", firstHAProxy+i))
+			all, nginx := s.measure(b, scenario, sites...), s.measure(b, scenario, fmt.Sprint(s.front.IP, ":", nginxPort))
+			for _, r := range []*traffic.Result{one, all, nginx, theirs} {
+				row += fmt.Sprintf(" %.1f %%, %d ms |", 100*r.Good(), r.P95().Milliseconds())
+			}
+			for _, r := range []*traffic.Result{one, all} {
+				row += " " + scenario.Goal.Check(r.Good(), theirs.Good(), r.P95(), theirs.P95())
+			}
+			fmt.Println("\n" + row + " |")
+		})
+	}
+}

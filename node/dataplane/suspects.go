@@ -1,0 +1,48 @@
+package dataplane
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"meshnode/balancer"
+	"meshnode/node/api"
+)
+
+// listSuspects returns the workers and servers to which this server gives almost no requests of an app.
+func (p *Plane) listSuspects(app string, now time.Time) []api.Suspect {
+	picker := p.Balancer.Lookup(app)
+	if picker == nil {
+		return nil
+	}
+	var out []api.Suspect
+	for _, s := range picker.Suspects(now) {
+		suspect := api.Suspect{Node: s.Target.ID, Failed: s.Share, Usual: s.Usual}
+		if s.Target.Kind == balancer.KindWorker {
+			w, ok := p.routes.taking(s.Target.ID)
+			if !ok {
+				continue
+			}
+			suspect.Node, suspect.Worker = p.cluster.Node, strconv.Itoa(w.Slot)
+		}
+		out = append(out, suspect)
+	}
+	return out
+}
+
+// suspectWarnings have no figures, so that the same words of several servers become one finding.
+func (p *Plane) suspectWarnings(now time.Time) []api.Warning {
+	var out []api.Warning
+	for app := range p.cluster.State().Apps.Names() {
+		for _, s := range p.listSuspects(app, now) {
+			name, word := app, api.Word(app)
+			if s.Worker != "" {
+				name += "/" + s.Worker
+			}
+			out = append(out, api.Warning{Code: api.FindingSuspect, App: app, Subject: s.Node,
+				What:   fmt.Sprintf("%s on %s fails more requests than the other workers, and gets almost none until it recovers", name, s.Node),
+				Remedy: fmt.Sprintf("see: meshnode logs %s; meshnode explain %s", word, word)})
+		}
+	}
+	return out
+}
