@@ -104,13 +104,23 @@ func (m *loopMeter) sample(t LoopTimes, hasWork bool) bool {
 	return true
 }
 
+// window is how much work may wait before the loop. Cheap requests get more: to queue one costs about as much as to serve it, and a
+// loop that has lost the CPU for a moment is not blocked.
+func (m *loopMeter) window() time.Duration {
+	const cheap, cheapWindow = firstCost / 2, 5 * leastBudget
+	if m.cost < cheap {
+		return max(m.budget, cheapWindow)
+	}
+	return m.budget
+}
+
 // isClosed reports whether the worker has enough before it.
 func (w *workerState) isClosed(set *Settings, now time.Time) bool {
 	g, m := &w.gate, &w.gate.loop
 	switch {
 	case m.cost == 0:
 		return set.Concurrency > 0 && g.marks >= set.Concurrency
-	case g.marks > 0 && (g.owed+g.unmarked+m.cost > m.budget || now.Sub(g.heardAt) >= m.budget):
+	case g.marks > 0 && (g.owed+g.unmarked+m.cost > m.window() || now.Sub(g.heardAt) >= m.window()):
 		return true
 	}
 	// Receipts come at once from an app that computes after its query, so its work is counted ahead.
@@ -135,7 +145,7 @@ func (v *view) passWorkerGate(c *claim) {
 		waited := v.info.attempt != nil && now.Sub(v.info.attempt.Came) >= PeerHold
 		m.waited, m.prompt = m.waited || waited, m.prompt || !waited
 		g.debt, g.debtAt = c.worker.debtAt(now)+m.cost, now
-		if g.unmarked += m.cost; g.unmarked < m.budget/2 && now.Sub(g.markedAt) < m.budget/2 {
+		if g.unmarked += m.cost; g.unmarked < m.window()/2 && now.Sub(g.markedAt) < m.window()/2 {
 			return
 		}
 	}

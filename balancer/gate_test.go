@@ -31,8 +31,8 @@ func (r *rig) fill() (claims []PickResult, receipts int) {
 	return claims, receipts
 }
 
-func TestWorkerGetsTenMillisecondsOfWork(t *testing.T) {
-	for cost, want := range map[time.Duration][2]int{20 * ms: {1, 1}, 2 * ms: {5, 2}, ms / 10: {100, 2}} {
+func TestWorkerGetsALittleWorkAhead(t *testing.T) {
+	for cost, want := range map[time.Duration][2]int{20 * ms: {1, 1}, 2 * ms: {5, 2}, ms / 10: {500, 2}} {
 		r := newRig(t)
 		r.addLoop("w", cost)
 		if claims, receipts := r.fill(); [2]int{len(claims), receipts} != want {
@@ -45,7 +45,7 @@ func TestBlockedLoopIsClosedAlthoughRequestsAreCheap(t *testing.T) {
 	r := newRig(t)
 	r.addLoop("w", ms/10)
 	heavy := r.must(PickInfo{Request: true}, "w")
-	r.n = r.n.Add(leastBudget)
+	r.n = r.n.Add(5 * leastBudget)
 	r.refused(PickInfo{Request: true}, ErrFull)
 	heavy.Answered(r.n, Succeeded)
 	r.must(PickInfo{Request: true}, "w")
