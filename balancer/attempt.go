@@ -31,6 +31,7 @@ type Attempt struct {
 	woken      bool // since its last call of Next
 	held       bool // it waits because of the gates, not because of explicit limits
 	waitsSince time.Time
+	queuedAt   time.Time // when it last entered the line
 	lane       *lane
 	prev, next *Attempt
 }
@@ -66,12 +67,15 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a.woken, info.attempt, info.Tried = false, a, a.Tried
-	if a.Queued && !a.held {
+	switch {
+	case a.Queued && !a.held:
 		a.Deadline = later(a.Deadline, p.queue.movingDeadline(&p.set, a.Came, now))
+	case a.lane == &p.queue.line: // the wait for a busy worker does not use up the wait for a ready one
+		a.Deadline = now.Add(Patience)
 	}
 	claim, err := p.pick(info)
 	// A target that has refused the client may have room now. It comes last, as it may be the best choice and fail each time.
-	if err != nil && len(a.Tried) > 0 && a.lane == &p.queue.line && !a.held {
+	if err != nil && len(a.Tried) > 0 && a.lane == &p.queue.line && (!a.held || now.Sub(a.queuedAt) >= lookAgain) {
 		a.Tried, info.Tried = nil, nil
 		claim, err = p.pick(info)
 	}
@@ -137,7 +141,7 @@ func (p *Picker) waitInLine(a *Attempt, now time.Time) Step {
 		if !a.Queued && !a.held {
 			a.Deadline = now.Add(p.set.QueueTimeout)
 		}
-		a.Queued = true
+		a.Queued, a.queuedAt = true, now
 		p.enqueue(a, &q.line)
 		p.noteQueued(now)
 	}

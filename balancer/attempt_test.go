@@ -122,3 +122,32 @@ func TestLineThatMovesOutlastsOnlyTheDefaultTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestRetriedRequestDoesNotHoldUpTheLineBesideAnIdleWorker(t *testing.T) {
+	r, set, request := newRig(t, Worker{ID: "idle"}, Worker{ID: "stuck"}), DefaultSettings(), PickInfo{Request: true}
+	set.Concurrency = 1
+	r.p.Configure(set)
+	first := r.must(request, "idle")
+	r.must(request, "stuck")
+	first.Done(DoneInfo{Now: r.n, Refused: true})
+	retry := r.newWaiter(request)
+	retry.Tried = []string{"idle"}
+	if s := r.next(retry); !s.Waits() {
+		t.Fatalf("got %+v, want a wait for the other worker", s)
+	}
+	r.n = r.n.Add(lookAgain)
+	r.gets(retry, "idle")
+}
+
+func TestLongWaitInLineLeavesPatienceForARestart(t *testing.T) {
+	r, request := newRig(t), PickInfo{Request: true}
+	r.addLoop("w", 20*ms)
+	r.must(request, "w")
+	w := r.newWaiter(request)
+	r.next(w)
+	r.n = r.n.Add(2 * Patience)
+	r.p.SetWorkers(nil)
+	if s := r.next(w); !s.Waits() {
+		t.Fatalf("got %+v, want a wait for a ready worker", s)
+	}
+}

@@ -12,7 +12,8 @@ const (
 // backlog follows the line of requests since it was last empty.
 type backlog struct {
 	size, peak  int       // requests that came and got no target, those that left or were refused included
-	peakAt      time.Time // when an overload last made the backlog larger than ever
+	peakAt      time.Time // when it last became larger than ever
+	growsSince  time.Time
 	newestFirst bool
 	shedding    bool
 }
@@ -26,11 +27,15 @@ func (p *Picker) noteQueued(now time.Time) {
 	if b.size++; b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a burst that drains may pass its peak by chance
 		return
 	}
-	b.peak = b.size
-	oldest, growth := q.line.first, now.Sub(q.begun)
+	// A peak after a pause is a new burst. The peaks of a steady overload come an eighth of the line's age apart.
+	if now.Sub(b.peakAt) > max(burstGrowth/2, now.Sub(q.begun)/4) {
+		b.growsSince = now
+	}
+	b.peak, b.peakAt = b.size, now
+	oldest, growth := q.line.first, now.Sub(b.growsSince)
 	if b.newestFirst || oldest.held && growth >= burstGrowth && now.Sub(oldest.Came) >= p.set.shortWait() &&
 		b.size > burstPerWorker*p.countWorkers()*p.set.concurrency() {
-		b.newestFirst, b.shedding, b.peakAt = true, growth >= p.set.QueueTimeout, now
+		b.newestFirst, b.shedding = true, growth >= p.set.QueueTimeout
 	}
 }
 

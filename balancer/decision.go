@@ -57,7 +57,8 @@ const (
 // String returns the reason in a few words that are the same for ever.
 func (r Reason) String() string {
 	return [...]string{"nobody", "idle here", "only here", "only there", "cheaper here", "cheaper there", "soft limit", "forwarded", "turn", "fewest",
-		"chance", "address", "full", "wait for faster", "behind others", "blocked", "hung here", "hung there", "cookie", "trial", "suspect"}[r]
+		"chance", "address", "full", "wait for faster", "behind others", "blocked", "hung here", "hung there", "cookie",
+		"trial", "suspect"}[r]
 }
 
 // Candidate is a node as a decision saw it.

@@ -57,7 +57,7 @@ func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w := p.ledger.workers[worker]; w != nil {
-		if w.gate.loop.sample(t, w.open > 0) && w.gate.dropLostMarks() {
+		if w.gate.loop.sample(t, w.open > w.long) && w.gate.dropLostMarks() {
 			p.queue.wakeNext()
 		}
 	}
@@ -127,11 +127,11 @@ func (w *workerState) isClosed(set *Settings, now time.Time) bool {
 	return w.debtAt(now) > max(paceBurst, 3*m.cost)
 }
 
-// debtAt is the work that the worker was given and has probably not done yet.
+// debtAt is the work that the worker was given and has probably not done yet. WebSockets and long polls stand for none.
 func (w *workerState) debtAt(now time.Time) time.Duration {
 	g := &w.gate
 	paid := time.Duration(paceFactor * float64(g.loop.budget) / float64(leastBudget) * float64(min(now.Sub(g.debtAt), time.Hour)))
-	return min(max(g.debt-paid, 0), time.Duration(w.open)*g.loop.cost)
+	return min(max(g.debt-paid, 0), time.Duration(w.open-w.long)*g.loop.cost)
 }
 
 // passWorkerGate notes a request that was claimed for a worker. Cheap requests share a mark, because a receipt costs a write.

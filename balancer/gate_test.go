@@ -64,9 +64,9 @@ func TestReceiptThatNeverComesIsGivenUp(t *testing.T) {
 	r := newRig(t)
 	r.addLoop("w", 20*ms)
 	poll := r.must(PickInfo{Request: true}, "w")
-	for i := range time.Duration(4) {
+	for i := range 4 {
 		r.refused(PickInfo{Request: true}, ErrFull)
-		r.p.SetLoop("w", LoopTimes{Active: 40 * ms, Idle: 2100*ms + i*100*ms})
+		r.p.SetLoop("w", LoopTimes{Active: 40 * ms, Idle: time.Duration(2100+i*100) * ms})
 	}
 	r.must(PickInfo{Request: true}, "w")
 	poll.Done(DoneInfo{Now: r.n})
@@ -121,5 +121,40 @@ func TestCrowdedPeerGetsOneRequestForEachWorker(t *testing.T) {
 	claims[0].Received(r.n, false)
 	if claims, _ = r.fill(); len(claims) != 2 {
 		t.Errorf("%d requests after one has found room at once", len(claims))
+	}
+}
+
+func TestWorkForWebSocketsDoesNotHoldUpAPage(t *testing.T) {
+	r, times := newRig(t, Worker{ID: "w"}), LoopTimes{Idle: time.Second}
+	for range 200 {
+		r.n = r.n.Add(10 * ms)
+		r.must(PickInfo{}, "w").Taken()
+	}
+	for range 100 {
+		r.n, times = r.n.Add(100*ms), LoopTimes{Active: times.Active + 90*ms, Idle: times.Idle + 10*ms}
+		r.p.SetLoop("w", times)
+	}
+	for range 30 {
+		r.must(PickInfo{Request: true}, "w").Done(DoneInfo{Now: r.n})
+	}
+}
+
+func TestSecondBurstIsNoOverload(t *testing.T) {
+	r, request := newRig(t), PickInfo{Request: true}
+	r.addLoop("w", 20*ms)
+	r.must(request, "w")
+	var all []*waiter
+	for range 2 {
+		for range 400 {
+			r.n = r.n.Add(time.Microsecond)
+			all = append(all, r.newWaiter(request))
+			r.next(all[len(all)-1])
+		}
+		r.n = r.n.Add(6 * time.Second)
+	}
+	for i, w := range all {
+		if s := r.next(w); !s.Waits() {
+			t.Fatalf("request %d: %v", i, s.Err)
+		}
 	}
 }

@@ -389,29 +389,3 @@ func (p *Picker) Elsewhere() bool {
 	defer p.mu.Unlock()
 	return len(p.peers.near)+len(p.peers.far) > 0
 }
-
-// Changed returns a channel that is closed at the next change: a worker became ready, took a connection or finished one, or a peer
-// became ready or was heard again. It is for watchers, such as a drain; clients wait with Next.
-func (p *Picker) Changed() <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.changed == nil {
-		p.changed = make(chan struct{})
-	}
-	return p.changed
-}
-
-func (p *Picker) wake() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.notify()
-}
-
-// notify wakes whoever waits on Changed, and the clients whose turn it may be. The lock is held.
-func (p *Picker) notify() {
-	if p.changed != nil {
-		close(p.changed)
-		p.changed = nil
-	}
-	p.queue.wakeAll()
-}

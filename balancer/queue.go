@@ -209,7 +209,8 @@ func (s *Settings) waitInLine(overloaded bool, service time.Duration) time.Durat
 // stands reports whether the queue stands, and who joins it would wait for longer than waitInLine allows: more wait than were placed in that time.
 func (q *queue) stands(set *Settings, service time.Duration, now time.Time) bool {
 	limit := set.waitInLine(q.overloaded(set, now), service)
-	return q.line.n > 0 && now.Sub(q.begun) >= max(standAfter, standTimes*set.QueueTimeout, limit) && float64(q.line.n) > q.placedIn(limit, now)
+	return q.line.n > 0 && now.Sub(q.begun) >= max(standAfter, standTimes*set.QueueTimeout, limit) &&
+		float64(q.line.n) > q.placedIn(limit, now)
 }
 
 // movingDeadline lets a client wait beyond the default QueueTimeout while the line moves, so that a burst is served whole. The rule

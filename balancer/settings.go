@@ -68,7 +68,9 @@ const tiedFor = 4 * time.Second
 func (s *Settings) waits() bool { return s.Homes || s.tied() }
 
 // leastLoad tells that the policy is the default one.
-func (s *Settings) leastLoad() bool { return s.Policy == PolicyLeastLoad || policyOf(s.Policy) == leastLoad{} }
+func (s *Settings) leastLoad() bool {
+	return s.Policy == PolicyLeastLoad || policyOf(s.Policy) == leastLoad{}
+}
 
 // hasGates tells that requests wait in the queue while workers are busy. Explicit policies and limits decide by themselves.
 func (s *Settings) hasGates() bool { return s.MaxConnections == 0 && s.Queue > 0 && s.leastLoad() }

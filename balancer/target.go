@@ -129,8 +129,8 @@ var ErrNoTarget = errors.New("no worker is ready for this app, here or on any re
 // ErrBusy is returned when workers are ready but none has room for another connection.
 var ErrBusy = errors.New("every worker of this app has its window full")
 
-// ErrFull is returned when every worker has as many connections as the app's settings allow or has its gate closed, or when waiting for a faster one is expected
-// to take less time than the slow one that has room.
+// ErrFull is returned when every worker has as many connections as the app's settings allow or has its gate closed,
+// or when waiting for a faster one is expected to take less time than the slow one that has room.
 var ErrFull = errors.New("every worker of this app has all the connections that it may have, or can serve")
 
 // ErrQueueFull is returned when no more connections may wait.

@@ -138,3 +138,42 @@ func TestLongPollsHoldNoPlace(t *testing.T) {
 	}
 	polls.Wait()
 }
+
+func TestStopServesTheRequestsThatWait(t *testing.T) {
+	lab.Beside(t)
+	for name, stop := range map[string]func(*lab.Node){
+		"app": func(n *lab.Node) { n.Must("stop", "web") },
+		"server": func(n *lab.Node) {
+			if err := n.Stop(time.Minute); err != nil {
+				t.Error(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, n := startOneWorker(t)
+			c := l.Client(false)
+			ask := func() {
+				if res, body, err := get(t.Context(), c, n.URL(80, "/?block=100")); err != nil || res.StatusCode != http.StatusOK {
+					t.Errorf("%q, %v", body, err)
+				}
+			}
+			for range 5 { // so that the node takes a request for heavy
+				ask()
+			}
+			const burst = 50
+			answered := make(chan struct{}, burst)
+			var clients sync.WaitGroup
+			defer clients.Wait()
+			for range burst {
+				clients.Go(func() {
+					ask()
+					answered <- struct{}{}
+				})
+			}
+			for range 10 { // the others wait in the node by now
+				<-answered
+			}
+			stop(n)
+		})
+	}
+}

@@ -61,7 +61,8 @@ func workerTimeTable(results []result) string {
 	for _, j := range workerTimeJobs() {
 		if rs := of(results, j.Name, j.Mode, j.Contender); len(rs) > 0 && rs[0].Skipped == "" {
 			measured := map[string]string{workerTime: "the worker", wholeTime: "front and worker"}[j.Name]
-			rows = append(rows, []string{measured, j.Contender, j.Mode, figure(rs, "http1_us", "%.1f"), figure(rs, "http1_before_us", "%.1f"),
+			rows = append(rows, []string{measured, j.Contender, j.Mode,
+				figure(rs, "http1_us", "%.1f"), figure(rs, "http1_before_us", "%.1f"),
 				figure(rs, "http1_more_percent", "%.1f") + " ± " + figure(rs, "http1_error", "%.1f")})
 		}
 	}

@@ -47,7 +47,8 @@ func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 		return "echo " + name + " >>" + notes + "; echo '--- PASS: " + name + " (0.00s)'"
 	}
 	beside := func(name string) string {
-		return `if [ -n "$` + lab.AloneVariable + `" ]; then echo "` + lab.LeftForPool + `"; echo "--- SKIP: ` + name + ` (0.00s)"; exit; fi; ` +
+		return `if [ -n "$` + lab.AloneVariable + `" ]; then echo "` + lab.LeftForPool +
+			`"; echo "--- SKIP: ` + name + ` (0.00s)"; exit; fi; ` +
 			body(name)
 	}
 	tests := []test{newTest(t, "Short", beside("Short")), newTest(t, "Long", beside("Long")), newTest(t, "Timed", body("Timed"))}

@@ -42,6 +42,19 @@ func (p *Plane) countConnections(w supervisor.Worker, ports []uint16) {
 	}
 }
 
+// AwaitQueue implements supervisor.Router.
+func (r *routes) AwaitQueue(ctx context.Context, w supervisor.Worker) {
+	p, begun := r.Balancer.Picker(w.App), time.Now()
+	look := time.NewTicker(drainLook)
+	defer look.Stop()
+	for p.HoldsRequestsFrom(begun) && ctx.Err() == nil {
+		select {
+		case <-look.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // Drained implements supervisor.Router.
 func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
 	p := r.Balancer.Picker(w.App)

@@ -40,7 +40,8 @@ func (p *Plane) suspectWarnings(now time.Time) []api.Warning {
 				name += "/" + s.Worker
 			}
 			out = append(out, api.Warning{Code: api.FindingSuspect, App: app, Subject: s.Node,
-				What:   fmt.Sprintf("%s on %s fails more requests than the other workers, and gets almost none until it recovers", name, s.Node),
+				What: fmt.Sprintf("%s on %s fails more requests than the other workers, and gets almost none until it recovers",
+					name, s.Node),
 				Remedy: fmt.Sprintf("see: meshnode logs %s; meshnode explain %s", word, word)})
 		}
 	}

@@ -94,7 +94,9 @@ func (r *router) now(string) []string {
 	return nil
 }
 
-func (r *router) Route(w Worker)   { r.note("route", w) }
+func (r *router) Route(w Worker)                     { r.note("route", w) }
+func (r *router) AwaitQueue(context.Context, Worker) {}
+
 func (r *router) Unroute(w Worker) { r.note("unroute", w) }
 func (r *router) Ended(w Worker)   { r.note("ended", w) }
 func (r *router) Drained(ctx context.Context, w Worker) error {

@@ -13,9 +13,10 @@ import (
 // retire ends a worker without losing a connection: it leaves the routing first, then its connections finish, then it is told to end,
 // and what is left at the deadline is killed.
 func (s *Supervisor) retire(sl *slot, p *process, served bool) {
-	if p.unroute(); served && p.retired.drain != drainNever {
+	if served && p.retired.drain != drainNever {
 		s.drain(p)
 	}
+	p.unroute()
 	select {
 	case <-p.done:
 		return
@@ -81,9 +82,6 @@ func (s *Supervisor) ended(p *process) bool {
 
 // drain waits until the worker's connections are done, its process has ended, the deadline has passed or the node must hurry.
 func (s *Supervisor) drain(p *process) {
-	if p.Channel != nil {
-		_ = p.Channel.Drain()
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), p.spec.Times.Drain)
 	defer cancel()
 	stop := make(chan struct{})
@@ -113,6 +111,13 @@ func (s *Supervisor) drain(p *process) {
 			return
 		}
 	})
+	// The requests that wait in the node were accepted too, and this may be the app's last worker.
+	queued, cancelQueued := context.WithTimeout(ctx, p.spec.Times.Drain/2)
+	defer cancelQueued()
+	s.o.Router.AwaitQueue(queued, p.Worker)
+	if p.unroute(); p.Channel != nil {
+		_ = p.Channel.Drain()
+	}
 	if err := s.o.Router.Drained(ctx, p.Worker); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		s.meter.count(metricDrainExpired, 1)
 	}

@@ -205,14 +205,21 @@ type ExitCause struct {
 	Replaced string // Replaced is why the supervisor has replaced it by one of the same release.
 }
 
+// Drainer tells when a worker may stop without losing a client.
+type Drainer interface {
+	// AwaitQueue blocks until the requests that now wait in the node for the worker's app have a target, or the context ends.
+	AwaitQueue(ctx context.Context, w Worker)
+	// Drained blocks until the worker has no open connection, or the context ends (then it returns the context's error).
+	Drained(ctx context.Context, w Worker) error
+}
+
 // Router is what the supervisor needs of the routing.
 type Router interface {
+	Drainer
 	// Route says that the worker may be given connections from now on.
 	Route(w Worker)
 	// Unroute takes the worker out: from its return on, it is given no new connection.
 	Unroute(w Worker)
-	// Drained blocks until the worker has no open connection, or the context ends (then it returns the context's error).
-	Drained(ctx context.Context, w Worker) error
 	// Ended says that the worker's process is gone, and with it every connection it had.
 	Ended(w Worker)
 	// Listen answers a Node worker's listen call. It must not block.

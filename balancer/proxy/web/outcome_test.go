@@ -49,14 +49,15 @@ func testFailedCallsMakeASuspect(t *testing.T, at arrangement) {
 			s := at.edged(t, Edge{Workers: GRPC})
 			var failed atomic.Int64
 			for id, status := range map[string]string{"good": "0", "bad": status} {
-				worker := &http.Server{Protocols: new(http.Protocols), Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				worker := &http.Server{Protocols: new(http.Protocols)}
+				worker.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 					if id == "bad" {
 						failed.Add(1)
 					}
 					w.Header().Set("Content-Type", "application/grpc")
 					_ = http.NewResponseController(w).Flush()
 					w.Header().Set(http.TrailerPrefix+"Grpc-Status", status)
-				})}
+				})
 				worker.Protocols.SetUnencryptedHTTP2(true)
 				defer worker.Close()
 				ln := s.door(id)

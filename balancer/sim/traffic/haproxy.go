@@ -41,7 +41,8 @@ func (h *haproxy) dispatch() {
 		best := -1
 		for step := range h.workers {
 			i := (h.last + 1 + step) % len(h.workers)
-			if (h.MaxConn == 0 || h.open[i] < h.MaxConn) && !(h.Observes && h.errors[i] >= errorLimit) && (best < 0 || h.open[i] < h.open[best]) {
+			if (h.MaxConn == 0 || h.open[i] < h.MaxConn) && !(h.Observes && h.errors[i] >= errorLimit) &&
+				(best < 0 || h.open[i] < h.open[best]) {
 				best = i
 			}
 		}

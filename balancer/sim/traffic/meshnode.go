@@ -138,7 +138,8 @@ func (x *exchange) giveToWorker(r balancer.PickResult) {
 func (x *exchange) forward(r balancer.PickResult) {
 	r.Taken()
 	c := x.c
-	there := &exchange{c: c, call: x.call, server: int(r.Target.ID[0] - '0'), asked: r.WantsReceipt, attempt: balancer.Attempt{Forwarded: true},
+	there := &exchange{c: c, call: x.call, server: int(r.Target.ID[0] - '0'), asked: r.WantsReceipt,
+		attempt: balancer.Attempt{Forwarded: true},
 		receipt: func(waited bool) { c.transmit(toPeer, func() { r.Received(c.clock(), waited) }) },
 		reply:   func(status, server int) { c.transmit(toPeer, func() { x.finish(r, status, server) }) }}
 	c.transmit(toPeer, func() { there.start(x.attempt.Came) })

@@ -67,7 +67,8 @@ func TestUnusualRuns(t *testing.T) {
 		{"database", Run{Length: usual, Lag: 10 * ms}, 0.9999, 0},
 	} {
 		s, _ := Find(c.scenario)
-		if got := summarize(c.run, func(run Run) (*Result, int) { return RunMeshnode(s, run) }); got.good < c.good || got.refused < c.refused {
+		got := summarize(c.run, func(run Run) (*Result, int) { return RunMeshnode(s, run) })
+		if got.good < c.good || got.refused < c.refused {
 			t.Errorf("%s, %+v: %+v", c.scenario, c.run, got)
 		}
 	}

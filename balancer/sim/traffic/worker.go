@@ -50,7 +50,8 @@ func newWorker(w *world, i int) *worker {
 func (k *worker) has(f Fault) bool { return k.server == Faulty && k.w.scenario.Fault == f }
 
 func (k *worker) fails() bool {
-	return k.has(Errors) || k.has(OneBad) && k.index == 0 || k.has(Recover) && k.w.now < RecoversAt || k.has(Flaky) && k.w.random.Float64() < 0.3
+	return k.has(Errors) || k.has(OneBad) && k.index == 0 || k.has(Recover) && k.w.now < RecoversAt ||
+		k.has(Flaky) && k.w.random.Float64() < 0.3
 }
 
 func (k *worker) setTimeout(d time.Duration, do func() time.Duration) {

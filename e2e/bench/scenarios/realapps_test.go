@@ -59,8 +59,8 @@ func BenchmarkRealApps(b *testing.B) {
 				}
 				r := send(c, arrivals(1.5*capacity), 2*time.Second, urlOf)
 				reload.Wait()
-				fmt.Printf("\n%s, which serves %.0f a second; reload %v: %.1f %% answered within 2 s, p95 %d ms; %.1f %% refused\n", name, capacity,
-					reloads, 100*r.Good(), r.P95().Milliseconds(), 100*float64(r.Refused)/float64(r.Sent))
+				fmt.Printf("\n%s, which serves %.0f a second; reload %v: %.1f %% answered within 2 s, p95 %d ms; %.1f %% refused\n",
+					name, capacity, reloads, 100*r.Good(), r.P95().Milliseconds(), 100*float64(r.Refused)/float64(r.Sent))
 			}
 		})
 	}

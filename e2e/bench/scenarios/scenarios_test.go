@@ -57,7 +57,8 @@ func newStand(b *testing.B) *stand {
 		}
 	}
 	s.front = s.lab.AddHost()
-	start(b, s.front, "nginx", "-e", "stderr", "-c", s.write(b, "nginx.conf", fmt.Sprintf(nginxFile, s.dir, strings.Join(upstreams, " "), nginxPort)))
+	nginxConf := s.write(b, "nginx.conf", fmt.Sprintf(nginxFile, s.dir, strings.Join(upstreams, " "), nginxPort))
+	start(b, s.front, "nginx", "-e", "stderr", "-c", nginxConf)
 	start(b, s.front, "haproxy", "-f", s.write(b, "haproxy.cfg", haproxyFile(workers)))
 	time.Sleep(3 * time.Second) // for the starts to end, and for HAProxy's checks
 	return s

@@ -151,7 +151,7 @@ func unknown(word string, known []Option) error {
 	if near := config.Nearest(snake(word), names); near != "" {
 		return fmt.Errorf("there is no such key; did you mean %s?", near)
 	}
-	if len(known) > 10 {
+	if len(known) > 12 {
 		return fmt.Errorf("there is no such key")
 	}
 	return fmt.Errorf("there is no such key; there are %s", strings.Join(names, ", "))
