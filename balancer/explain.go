@@ -20,6 +20,9 @@ func (p *Picker) Explain(info PickInfo, n int) Explanation {
 	defer p.mu.Unlock()
 	p.ledger.begin(info.Now)
 	p.ledger.age(info.Now)
+	if p.heedsSuspects(true) { // only requests make suspects, and only they avoid them
+		info.Request, info.Ungated = true, true
+	}
 	look := &Decision{Considered: make([]Candidate, 0, 1+len(p.peers.byName))}
 	w, peer, err := p.decide(info, look)
 	switch {

@@ -94,3 +94,11 @@ func TestExplicitPolicyAndRolloutSeeAllFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainAvoidsASuspectAsRequestsDo(t *testing.T) {
+	r := newRig(t, Worker{ID: "a"}, Worker{ID: "b"})
+	r.serve(100, 10*ms, PickInfo{}, only("a"))
+	if next := r.p.Explain(PickInfo{Now: r.n}, 0).Next; next.Target.ID != "b" {
+		t.Errorf("the next one goes to %+v", next.Target)
+	}
+}
