@@ -30,7 +30,7 @@ func (p *Picker) keepOrder(v *view, peer *peerApp) (*peerApp, error) {
 		if a != nil && !a.waitsSince.IsZero() {
 			waited = v.info.Now.Sub(a.waitsSince)
 		}
-		if v.gated && ahead == 0 { // nobody else looks, so the next in line decides for the last
+		if v.gated && ahead == 0 { // only the next request in line looks, so it decides for the last
 			place = max(q.line.n-1, 0)
 		}
 		wait, any := v.turnOf(place, service)

@@ -30,7 +30,7 @@ type Picker struct {
 	// mayHaveSuspects spares the picks of an app without failures a walk over its targets.
 	mayHaveSuspects bool
 	usual           float64       // smoothed short connections per worker of this node, as of its reports
-	changed         chan struct{} // closed at the next change, nil while nobody waits
+	changed         chan struct{} // closed at the next change, nil while no watcher waits
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {

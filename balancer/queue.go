@@ -18,7 +18,7 @@ type queue struct {
 	lately  float64   // placedIn, as of moved
 	moved   time.Time // when the last one was placed
 	crowded time.Time // when the workers were last overloaded; zero = long ago
-	became  Waits     // without those who wait now
+	became  Waits     // without the clients that wait now
 }
 
 // lane is a list of attempts in the order of their Came.

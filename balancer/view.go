@@ -27,7 +27,7 @@ type view struct {
 // signs are what is to be heeded at this moment.
 type signs struct {
 	whole    bool   // this node is past its slow start
-	full     bool   // somebody was passed over who has all he may have
+	full     bool   // a target was passed over because it has no room
 	gated    bool   // the request waits in the queue while the gates are closed
 	suspects bool   // suspects are avoided
 	picks    uint64 // of the picker so far

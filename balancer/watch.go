@@ -19,7 +19,7 @@ func (p *Picker) wake() {
 	p.notify()
 }
 
-// notify wakes whoever waits on Changed, and the clients whose turn it may be. The lock is held.
+// notify wakes the watchers of Changed, and the clients whose turn it may be. The lock is held.
 func (p *Picker) notify() {
 	if p.changed != nil {
 		close(p.changed)

@@ -169,7 +169,7 @@ const (
 	rankSoft    rank = iota + 1 // it has reached the soft limit
 	rankSuspect                 // it fails more requests than the others
 	rankOther                   // it runs another release than the connection is for
-	rankHung                    // it accepts nothing at this moment; it may be slow, so that it is still better than nobody
+	rankHung                    // it accepts nothing at this moment; it may be slow, so that it is still better than no worker
 )
 
 // avoided reports whether the worker is chosen only where nobody else can be.

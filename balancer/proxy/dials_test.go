@@ -71,7 +71,7 @@ func TestBurstOutlastsThePatience(t *testing.T) {
 	const handshake = forward.AnswerLimit / 2
 	b := newBench(t)
 	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
-		time.Sleep(handshake)
+		time.Sleep(handshake) // a slow handshake is the case under test
 		return b.dial(ctx, node)
 	}})
 	m := b.node("b", Options{})

@@ -111,7 +111,7 @@ type waitList struct {
 	closed bool
 }
 
-// enter takes one in, for whom the group waits; false means that nobody is let in any more.
+// enter adds a waiter and counts it in until. It returns false if the list is closed.
 func (l *waitList) enter(t waiter, until *sync.WaitGroup) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -302,7 +302,7 @@ func (p *past) cold(configuration string) {
 	p.keys()
 }
 
-// keys has somebody look into the cluster with the certificate, and a server join with the token, that the former release has made.
+// keys has a client look into the cluster with the certificate, and a server join with the token, that the former release has made.
 func (p *past) keys() {
 	p.t.Helper()
 	first := p.nodes[0].IP + ":7946"

@@ -145,7 +145,7 @@ func TestIdleStreamsAreKeptForRequests(t *testing.T) {
 		if w.takesOneOf(reservedStreams) || !w.takesOneOf(reservedStreams+1) {
 			t.Error("the reserve has another size")
 		}
-		time.Sleep(reserveTime)
+		time.Sleep(reserveTime) // the reserve ends by time alone
 		if !w.takesOneOf(1) {
 			t.Error("the reserve does not end")
 		}

@@ -46,7 +46,7 @@ func send(c *http.Client, requests []traffic.Request, patience time.Duration, ur
 	var all sync.WaitGroup
 	begun := time.Now()
 	for _, r := range requests {
-		time.Sleep(time.Until(begun.Add(r.At)))
+		time.Sleep(time.Until(begun.Add(r.At))) // requests come on schedule, however slow the answers are
 		all.Go(func() {
 			status, body := fetch(c, urlOf(r), time.Until(begun.Add(r.At+patience+r.Wait)))
 			server := 0

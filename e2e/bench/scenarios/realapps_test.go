@@ -51,7 +51,7 @@ func BenchmarkRealApps(b *testing.B) {
 				var reload sync.WaitGroup
 				if reloads {
 					reload.Go(func() {
-						time.Sleep(reloadAt)
+						time.Sleep(reloadAt) // so that the reload meets a lasting overload
 						if r := nodes[0].Run("reload", "web"); r.Code != 0 {
 							b.Errorf("reload: exit %d\n%s%s", r.Code, r.Out, r.Err)
 						}
