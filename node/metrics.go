@@ -16,10 +16,10 @@ func (n *Node) firstExpiry() float64 {
 
 // collect offers the figures that are plain numbers as metrics.
 func (n *Node) collect() error {
-	if err := n.tele.CollectApps(func() map[string]telemetry.AppFigures { return n.readAppFigures() }); err != nil {
+	if err := n.tele.CollectApps(n.readAppFigures); err != nil {
 		return err
 	}
-	if err := n.tele.CollectCapacity(func() *telemetry.CapacityFigures { return n.readCapacityFigures() }); err != nil {
+	if err := n.tele.CollectCapacity(n.readCapacityFigures); err != nil {
 		return err
 	}
 	for _, m := range slices.Concat(n.plane.Counts(), n.workers.Assets.Counts(), []telemetry.Count{

@@ -42,17 +42,22 @@ func (p *Plane) countConnections(w supervisor.Worker, ports []uint16) {
 	}
 }
 
-// AwaitQueue implements supervisor.Router.
-func (r *routes) AwaitQueue(ctx context.Context, w supervisor.Worker) {
-	p, begun := r.Balancer.Picker(w.App), time.Now()
+// waitWhile returns when a condition that has no event of its own is false, or ctx ends.
+func waitWhile(ctx context.Context, holds func() bool) {
 	look := time.NewTicker(drainLook)
 	defer look.Stop()
-	for p.HoldsRequestsFrom(begun) && ctx.Err() == nil {
+	for holds() && ctx.Err() == nil {
 		select {
 		case <-look.C:
 		case <-ctx.Done():
 		}
 	}
+}
+
+// AwaitQueue implements supervisor.Router.
+func (r *routes) AwaitQueue(ctx context.Context, w supervisor.Worker) {
+	p, begun := r.Balancer.Picker(w.App), time.Now()
+	waitWhile(ctx, func() bool { return p.HoldsRequestsFrom(begun) })
 }
 
 // Drained implements supervisor.Router.
@@ -78,14 +83,7 @@ func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
 // AwaitPeerStreams waits until the request streams from other servers are closed, and returns how many are left when ctx ends.
 // A worker is drained as soon as its response is in the buffers, which the end of this process would discard.
 func (p *Plane) AwaitPeerStreams(ctx context.Context) (left int64) {
-	look := time.NewTicker(drainLook)
-	defer look.Stop()
-	for p.requests.peerStreams.Load() > 0 && ctx.Err() == nil {
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-		}
-	}
+	waitWhile(ctx, p.HasPeerStreams)
 	return p.requests.peerStreams.Load()
 }
 

@@ -132,8 +132,8 @@ func Open(o Options) (*Plane, error) {
 		Hooks: supervisor.Hooks{OnLoad: p.routes.load, OnLoop: p.noteLoop,
 			OnRequests: func(app string, r *stats.Requests) { p.Counters.addReport(p.cluster.State().Apps.Named(app), r) },
 			OnExit:     o.OnExit, Files: o.Files,
-			OnRank: func(w supervisor.Worker) { p.routes.rankWorker(w) }, Others: p.others,
-			OnDraining: func(w supervisor.Worker, ports []uint16) { p.countConnections(w, ports) }},
+			OnRank: p.routes.rankWorker, Others: p.others,
+			OnDraining: p.countConnections},
 		Service: p.routes.serviceHooks(), Logger: p.log, Metrics: o.Metrics})
 	if k := procfs.KillOrphans(p.cluster.ID, p.Supervisor.Adopt(kept)); k > 0 {
 		p.log.Warn("ended processes that a former run of this node left behind", "count", k)
