@@ -61,8 +61,8 @@ var printed = map[string]string{
 	"events.go": "`events`: api.Event, one on each line",
 	"audit.go":  "`audit`: api.Audit",
 	"cert.go":   "`cert import`, `cert delete`: api.Certificate; `cert list`: list of api.Certificate",
-	"report.go": "`start`, `deploy`, `change`, `promote`, `apply`, `reload`, `restart`, `scale`, " +
-		"`stop`, `delete`, `rollback`, `snapshot restore`: list of cli.outcome",
+	"printer.go": "`start`, `deploy`, `change`, `promote`, `apply`, `reload`, `restart`, `scale`, " +
+		"`stop`, `delete`, `rollback`, `snapshot restore`: list of rollout.Outcome",
 	"context.go": "`context add`: cli.keptContext; `context list`: list of cli.keptContext; `context use`: object with `in_use`; " +
 		"`context delete`: object with `deleted`",
 	"describe.go":   "`describe`: list of api.Description",
@@ -81,7 +81,7 @@ var printed = map[string]string{
 	"operator.go":   "`operator create`: api.Operator; `operator list`: list of api.Operator; `operator revoke`: object with `operator` and `index`",
 	"orders.go":     "`flush`, `reloadLogs`, `signal`, `reset`: list of api.OrderAnswer",
 	"pid.go":        "`pid`: list of api.WorkerStatus",
-	"plan.go":       "`plan`, `deploy -dry-run`: list of cli.planned",
+	"plan.go":       "`plan`, `deploy -dry-run`: list of rollout.Change",
 	"recover.go":    "`recover`: api.Recovery",
 	"releases.go":   "`releases`: list of api.Release",
 	"restoring.go":  "", // as change.go
@@ -107,7 +107,7 @@ type shapes struct {
 func (h *house) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
 	for _, f := range h.sources {
-		if f.test || !slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli"}, f.room) {
+		if f.test || !slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout"}, f.room) {
 			continue
 		}
 		ast.Inspect(f.file, func(n ast.Node) bool {
@@ -139,7 +139,7 @@ func (h *house) shapes() *shapes {
 }
 
 var (
-	typeName = regexp.MustCompile(`\b(api|cli|spec)\.\w+`)
+	typeName = regexp.MustCompile(`\b(api|cli|rollout|spec)\.\w+`)
 	typeSaid = regexp.MustCompile(`^\w+ (is |are )?|: the shape scripts read[^.]*`)
 	exported = regexp.MustCompile(`\b[A-Z]\w+\b`)
 )

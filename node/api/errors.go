@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -89,3 +90,14 @@ func IsUnknownRoute(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Code == CodeNotFound && strings.HasPrefix(e.Message, "there is no route")
 }
+
+// IsRefusal reports whether the node has declined a request, so that nothing has changed.
+func IsRefusal(err error) bool {
+	return slices.Contains([]string{CodeConflict, CodeForbidden, CodeInvalid, CodeNoQuorum, CodeGivenUp, CodeOutdated}, CodeOf(err))
+}
+
+// IsFinal reports whether asking again is of no use.
+func IsFinal(err error) bool { return CodeOf(err) != "" && CodeOf(err) != CodeUnavailable }
+
+// IsOutdated reports whether the node, or another server, runs a release that lacks what was asked for.
+func IsOutdated(err error) bool { return CodeOf(err) == CodeOutdated || IsUnknownRoute(err) }

@@ -118,3 +118,12 @@ func (t *Apps) UnmarshalJSON(text []byte) error {
 	*t = NewApps(byName)
 	return nil
 }
+
+// NamesOf returns the names of apps, in their order.
+func NamesOf(apps []App) []string {
+	names := make([]string, len(apps))
+	for i, app := range apps {
+		names[i] = app.Name
+	}
+	return names
+}

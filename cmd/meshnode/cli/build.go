@@ -94,6 +94,11 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 	req api.DeployRequest) (err error) {
 	switch {
 	case p.OnServer && f.dryRun: // as it was the last time
+		for i, app := range req.Apps { // these are the sources, and those the result
+			if old, to := p.Have[app.Name].Bundle, &req.Apps[i].Bundle; !old.IsZero() {
+				to.Name, to.Files, to.Bytes = old.Name, old.Files, old.Bytes
+			}
+		}
 		for _, app := range p.Have {
 			if len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/"+bundle.OwnNode) {
 				p.Nodes = append(p.Nodes, strings.TrimPrefix(app.Command[0], spec.InRelease+"/"))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -102,18 +102,18 @@ func TestBadEnds(t *testing.T) {
 		outcome string
 		says    string
 	}{
-		{"rolled back", api.NodeProgress{Node: "b", Want: 1, Release: 2, State: api.StateFailed, Error: "not ready within 30s"}, exitRefused, outcomeRolledBack,
+		{"rolled back", api.NodeProgress{Node: "b", Want: 1, Release: 2, State: api.StateFailed, Error: "not ready within 30s"}, exitRefused, rollout.RolledBack,
 			"api on b: failed: not ready within 30s\nmeshnode: api: release 3 is refused, release 2 goes on (b: not ready within 30s)\n"},
-		{"nothing runs", api.NodeProgress{Node: "b", Want: 1, State: api.StateFailed, Error: "exit code 1"}, exitFailed, outcomeFailed,
+		{"nothing runs", api.NodeProgress{Node: "b", Want: 1, State: api.StateFailed, Error: "exit code 1"}, exitFailed, rollout.Failed,
 			"api on b: failed: exit code 1\nmeshnode: api: does not run (b: exit code 1); look with: meshnode logs api\n"},
-		{"no reason", api.NodeProgress{Node: "b", Release: 3, State: api.StateFailed}, exitFailed, outcomeFailed,
+		{"no reason", api.NodeProgress{Node: "b", Release: 3, State: api.StateFailed}, exitFailed, rollout.Failed,
 			"api on b: failed: no reason is known; look with: meshnode logs\nmeshnode: api: does not run (b: no reason is known; look with: meshnode logs); look with: meshnode logs api\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			term := online(t, &fakeNode{progress: []api.Progress{{Done: true, Nodes: []api.NodeProgress{c.node}}}})
 			term.expect(t, "reload api", c.code, "", c.says)
 			term.run(t, "reload api -json")
-			var got []outcome
+			var got []rollout.Outcome
 			if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Outcome != c.outcome || got[0].Error == "" {
 				t.Errorf("%v %+v", err, got)
 			}
@@ -127,18 +127,18 @@ func TestRefusals(t *testing.T) {
 		code    int
 		outcome string
 	}{
-		{api.Errorf(api.CodeNoQuorum, "bring back web-2", "there is no quorum"), exitRefused, outcomeRefused},
-		{api.Errorf(api.CodeConflict, "try again", "api has changed in between"), exitRefused, outcomeRefused},
-		{api.Errorf(api.CodeInvalid, "", "that is too much"), exitRefused, outcomeRefused},
-		{api.Errorf(api.CodeNotFound, "", "there is no app \"api\""), exitFailed, outcomeFailed},
-		{api.Errorf(api.CodeUnavailable, "try again", "this node is stopping"), exitFailed, outcomeFailed},
-		{api.Errorf(api.CodeNotLeader, "try again", "the leader is changing"), exitFailed, outcomeFailed},
-		{api.Errorf(api.CodeFailed, "", "disk full"), exitFailed, outcomeFailed},
+		{api.Errorf(api.CodeNoQuorum, "bring back web-2", "there is no quorum"), exitRefused, rollout.Refused},
+		{api.Errorf(api.CodeConflict, "try again", "api has changed in between"), exitRefused, rollout.Refused},
+		{api.Errorf(api.CodeInvalid, "", "that is too much"), exitRefused, rollout.Refused},
+		{api.Errorf(api.CodeNotFound, "", "there is no app \"api\""), exitFailed, rollout.Failed},
+		{api.Errorf(api.CodeUnavailable, "try again", "this node is stopping"), exitFailed, rollout.Failed},
+		{api.Errorf(api.CodeNotLeader, "try again", "the leader is changing"), exitFailed, rollout.Failed},
+		{api.Errorf(api.CodeFailed, "", "disk full"), exitFailed, rollout.Failed},
 	} {
 		term := online(t, &fakeNode{fail: c.err})
 		term.expect(t, "scale api 4", c.code, "", "meshnode: "+c.err.Error()+"\n")
 		term.run(t, "scale api 4 -json")
-		var got []outcome
+		var got []rollout.Outcome
 		if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Outcome != c.outcome || got[0].Error != c.err.Error() {
 			t.Errorf("%v: %v %+v", c.err, err, got)
 		}
@@ -194,14 +194,6 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-func TestNodeGoesAwayWhileWaiting(t *testing.T) {
-	err := givenUp("api", &connect.DialError{Path: "/s", Err: context.DeadlineExceeded})
-	want := "api: the change is made, but how far it is cannot be told: the node cannot be reached at /s: context deadline exceeded"
-	if err.Error() != want {
-		t.Error(err)
-	}
-}
-
 func TestParseScale(t *testing.T) {
 	for word, want := range map[string]string{"4": "4", "+4": "+4", "-4": "-4", "max": "max", "Max": "max", "004": "4", "1024": "1024",
 		"1": "1", "+1": "+1", "-1": "-1"} {
@@ -213,16 +205,6 @@ func TestParseScale(t *testing.T) {
 		if got, err := parseScale(word); err == nil {
 			t.Errorf("%q: no error but %q", word, got)
 		}
-	}
-}
-
-func TestTheSameReasonIsSaidOnce(t *testing.T) {
-	fails := func(node, why string) api.NodeProgress {
-		return api.NodeProgress{Node: node, Want: 1, State: api.StateFailed, Error: why}
-	}
-	_, err := judge(outcome{App: "api", Nodes: []api.NodeProgress{fails("a", "no database"), fails("b", "no file"), fails("c", "no database")}})
-	if want := "api: does not run (a, c: no database; b: no file); look with: meshnode logs api"; err == nil || err.Error() != want {
-		t.Errorf("%v, want %s", err, want)
 	}
 }
 
@@ -243,16 +225,9 @@ func TestRefusedRelease(t *testing.T) {
 	}, "\n"))
 	term = online(t, &fakeNode{progress: steps[2:]})
 	term.run(t, "reload api -json")
-	var got []outcome
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got[0].Outcome != outcomeRolledBack || cmp.Diff(refusal, got[0].Refused) != "" {
+	var got []rollout.Outcome
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got[0].Outcome != rollout.RolledBack || cmp.Diff(refusal, got[0].Refused) != "" {
 		t.Errorf("%v %+v", err, got)
-	}
-	// What was there before may not start again: its files are not kept.
-	stuck := api.NodeProgress{Node: "a", Want: 2, Release: 3, State: api.StateFailed, Error: "no file"}
-	_, err := judge(outcome{App: "api", Release: 3, Refused: refusal, Nodes: []api.NodeProgress{stuck}})
-	want := "api: release 3 is refused (a: exited with code 1), and release 2 does not start again (a: no file); it is tried until it does, look with: meshnode describe api"
-	if err == nil || err.Error() != want {
-		t.Errorf("%v, want %s", err, want)
 	}
 }
 

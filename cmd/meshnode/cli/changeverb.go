@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
@@ -85,10 +86,11 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 	}
 	for _, name := range []string{"i", "total", "pinned", "host"} {
 		if flags.Says(name) && len(apps) > 1 {
-			return usagef("-%s is for one app; choose one of %s with -only", name, strings.Join(namesOf(apps), ", "))
+			return usagef("-%s is for one app; choose one of %s with -only", name, strings.Join(spec.NamesOf(apps), ", "))
 		}
 	}
-	req, before := api.DeployRequest{Project: apps[0].ProjectName(), SkipSteps: true}, api.Apps{}
+	o, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit}, api.Apps{}
+	var wanted []spec.App
 	for _, old := range apps {
 		app, err := flags.Override(old, c.environ, false)
 		if err != nil {
@@ -104,21 +106,13 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 			}
 		}
 		app.Order = app.Order.Lasting()
-		if req.Apps, before[old.Name] = append(req.Apps, app), old; old.ProjectName() != req.Project {
-			req.Project = ""
+		if wanted, before[old.Name] = append(wanted, app), old; old.ProjectName() != o.Project {
+			o.Project = ""
 		}
 	}
-	return f.propose(ctx, c, client, req, change{done: running, before: before, do: putEach(req.Apps, before, api.StartRequest{})})
-}
-
-// putEach returns a change's way to make each app as wanted, without a deployment.
-func putEach(apps []spec.App, before api.Apps, r api.StartRequest) func(context.Context, *api.Client, string) (api.Change, error) {
-	return func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-		old, known := before[name]
-		r.App, r.Replace = apps[slices.Index(namesOf(apps), name)], known
-		if known && old.SameSettings(r.App) {
-			return api.Change{App: name, Release: old.Release, Goal: api.GoalOf(old)}, errUnchanged
-		}
-		return put(ctx, client, old, r)
+	plan, err := makePlan(ctx, client, before, wanted, o)
+	if err != nil {
+		return err
 	}
+	return f.applyPlan(ctx, c, client, plan, wording{})
 }

@@ -127,15 +127,6 @@ func (t *target) remoteClient(c *console, addr string) (*api.Client, error) {
 	return client, nil
 }
 
-// plainError drops what the layers between wrapped around an error that says it all.
-func plainError(err error) error {
-	var dial *connect.DialError
-	if errors.As(err, &dial) {
-		return dial
-	}
-	return err
-}
-
 // with runs what a verb does with its node.
 func (t *target) with(c *console, do func(client *api.Client) error) error {
 	client, err := t.client(c)
@@ -143,7 +134,7 @@ func (t *target) with(c *console, do func(client *api.Client) error) error {
 		return err
 	}
 	defer client.Close()
-	return plainError(do(client))
+	return connect.PlainError(do(client))
 }
 
 func regular(name string) bool {

@@ -112,8 +112,7 @@ func exitCode(err error) int {
 	if errors.As(err, &ended) {
 		return exitFailed
 	}
-	switch api.CodeOf(err) {
-	case api.CodeConflict, api.CodeForbidden, api.CodeInvalid, api.CodeNoQuorum, api.CodeGivenUp, api.CodeOutdated:
+	if api.IsRefusal(err) {
 		return exitRefused
 	}
 	return exitFailed

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
 
@@ -14,11 +15,11 @@ func deleteVerb() verb {
 		more:     []string{"Open connections may finish first, up to the app's drain timeout. Files are not touched."},
 		examples: []string{"meshnode delete api"},
 		declare: func(fs *flag.FlagSet) action {
-			return changeNamed(declareChange(fs), declareFile(fs, "env"), change{
-				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+			return changeNamed(declareChange(fs), declareFile(fs, "env"), appVerb{
+				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
-				},
-				done: func(o outcome) string { return o.App + ": deleted" },
+				}},
+				wording: wording{done: func(o rollout.Outcome) string { return o.App + ": deleted" }},
 			})
 		},
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
@@ -110,9 +111,9 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		needsNoPin := p.ShareWithSteps()
 		for _, app := range p.Apps {
 			p.WarnOfStandalone(app)
-			old, known := p.Have[app.Name]
+			old := p.Have[app.Name]
 			made.Project = cmp.Or(old.Bundle.Project, req.Project)
-			now := f.wanted(old, known, project.InRelease(p.WithPackages(app), p.Root), made)
+			now := f.wanted(old, project.InRelease(p.WithPackages(app), p.Root), made)
 			for i, shared := range now.Bundle.SharedPaths {
 				now.Bundle.SharedPaths[i] = path.Join(p.Within, shared)
 			}
@@ -136,12 +137,15 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		}
 		if err := f.completeRelease(ctx, c, client, &p, req); err != nil {
 			return err
-		} else if f.dryRun {
-			return f.showDryRun(ctx, c, client, req.Apps, p)
 		}
-		err = f.propose(ctx, c, client, req,
-			change{done: running, same: "it runs on these files already; for new processes: meshnode reload",
-				before: p.Have, do: putEach(req.Apps, p.Have, api.StartRequest{Canary: req.Canary, Share: req.Share})})
+		plan, err := makePlan(ctx, client, p.Have, req.Apps, rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: req.Project,
+			Canary: req.Canary, Share: req.Share})
+		if err != nil {
+			return err
+		} else if f.dryRun {
+			return f.showDryRun(c, plan, p.OnServer)
+		}
+		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it runs on these files already; for new processes: meshnode reload"})
 		if err == nil && !f.detach {
 			sayKeptAssets(ctx, c, client, p, req.Apps)
 		}
@@ -154,34 +158,24 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 	})
 }
 
-// showDryRun prints what a deploy would change. The same files are no change, whoever has deployed them.
-func (f *deployFlags) showDryRun(ctx context.Context, c *console, client *api.Client, apps []spec.App, p project.Project) error {
-	have := p.Have
-	if p.OnServer {
+func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) error {
+	if onServer {
 		c.say("a server would install and build; whether that changes any file is not known before, so only settings are compared")
 	}
-	for i, app := range apps {
-		old, known := have[app.Name]
-		if known && p.OnServer && !old.Bundle.IsZero() { // these are the sources, and those the result
-			app.Bundle.Name, app.Bundle.Files, app.Bundle.Bytes = old.Bundle.Name, old.Bundle.Files, old.Bundle.Bytes
-			apps[i] = app
-		}
-		if apps[i].Bundle.By = old.Bundle.By; known && old.Bundle.Name == app.Bundle.Name {
-			apps[i].Bundle.Revision = old.Bundle.Revision
-		}
+	for _, change := range plan.Changes {
+		old := change.Before
 		if old.Rollout.Hold > 0 {
-			c.say("%s is a canary: a deploy changes nothing before a promote or a rollback", app.Name)
+			c.say("%s is a canary: a deploy changes nothing before a promote or a rollback", change.App)
 		}
-		if app.LooksLikeStep() && (!old.SameProcess(app) || old.Step.State == spec.Failed) {
-			c.say("%s would run", app.Name)
+		if change.Want.LooksLikeStep() && (!old.SameProcess(change.Want) || old.Step.State == spec.Failed) {
+			c.say("%s would run", change.App)
 		}
 	}
-	_, err := f.printPlan(ctx, c, client, apps, have)
-	return err
+	return f.printPlan(c, plan)
 }
 
 // wanted is an app as it is to run on the files that were packed.
-func (f *deployFlags) wanted(old spec.App, known bool, app spec.App, made spec.Bundle) spec.App {
+func (f *deployFlags) wanted(old, app spec.App, made spec.Bundle) spec.App {
 	if f.unshared && len(f.file.keys) == 0 { // a file says which there are
 		app.Bundle.SharedPaths = nil
 	}
@@ -191,7 +185,7 @@ func (f *deployFlags) wanted(old spec.App, known bool, app spec.App, made spec.B
 		}
 	}
 	made.SharedPaths = app.Bundle.SharedPaths
-	app = settle(app, old, known, true)
+	app = rollout.BaseOn(app, old, true)
 	if !project.UsesFiles(app) {
 		return app // a new release would reset its connections
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
 	"meshnode/store/spec"
@@ -81,7 +82,7 @@ func descriptionText(d api.Description) string {
 	for _, n := range d.Nodes {
 		workers = append(workers, n.Workers...)
 		if n.Progress.State == api.StateFailed || n.Progress.State == api.StateWorking {
-			fmt.Fprintf(&b, "\non %s: %s\n", n.Node, progressLine(n.Progress))
+			fmt.Fprintf(&b, "\non %s: %s\n", n.Node, rollout.DescribeProgress(n.Progress))
 		}
 		if n.Progress.Standby != "" {
 			fmt.Fprintf(&b, "\nstandby on %s: %s\n", n.Node, screen.Line(n.Progress.Standby))
@@ -196,12 +197,12 @@ func specTable(a spec.App, s api.AppStatus) string {
 }
 
 // otherOptions are the options that were set, and that have no row of their own.
-func otherOptions(a spec.App) []difference {
+func otherOptions(a spec.App) []rollout.Difference {
 	groups := []string{"process", "restart", "health", "logs", "balance", "clients", "placement", "web", "wave"}
-	return slices.DeleteFunc(differences(spec.App{}.WithDefaults(), a), func(d difference) bool {
+	return slices.DeleteFunc(rollout.Diff(spec.App{}.WithDefaults(), a), func(d rollout.Difference) bool {
 		group, _, _ := strings.Cut(d.Key, ".")
 		shown := slices.Contains(groups, group) || d.Key == "service.serves" || d.Key == "timeouts.watch_seconds"
-		return !shown || isVariable(d.Key) || d.Key == "web.client_ca" // that is a whole certificate
+		return !shown || rollout.IsVariable(d.Key) || d.Key == "web.client_ca" // that is a whole certificate
 	})
 }
 

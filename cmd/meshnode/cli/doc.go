@@ -6,9 +6,7 @@
 //
 // Errors: every verb returns its error to execute, which prints it once and picks the exit code.
 //
-// Read process.go, console.go (what a verb may touch), verbs.go (the table and the dispatch), help.go, overview.go,
-// connect.go and reach.go (which node
-// is meant), names.go (which apps), change.go, report.go and wait.go (changing verbs), put.go and follow.go (deployments), start.go and
+// Read verbs.go, console.go, connect.go and reach.go (which node is asked), change.go and printer.go (what changing verbs share),
 // files.go (from words and files to apps), project.go, build.go, serverbuild.go and upload.go (what deploy sends), then one file for each
 // verb.
 package cli

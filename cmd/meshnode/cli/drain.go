@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config/foldername"
 	"meshnode/node/reconcile"
@@ -55,9 +56,9 @@ func (f *changeFlags) drain(ctx context.Context, c *console, client *api.Client,
 	changed, err := api.Ask(ctx, client, api.OpDrain, api.DrainRequest{Undo: undo}, node)
 	undone := false
 	if err == nil && !undo && !f.detach {
-		ctx, end := f.newReport(c, client, change{}).newWaiter().begin(ctx)
+		ctx, end := f.newRunner(ctx, c, client, wording{}).WithTimeLimit(ctx)
 		defer end()
-		err = until(ctx, api.Watch(ctx, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {
+		err = rollout.WatchUntil(ctx, api.Watch(ctx, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {
 			status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // without an answer nothing is known to be undone
 			undone = slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool {
 				return m.Node == node && !m.Drained && min(status.Index, m.AppliedIndex) >= changed.Index
@@ -66,7 +67,7 @@ func (f *changeFlags) drain(ctx context.Context, c *console, client *api.Client,
 		})
 	}
 	switch {
-	case errors.As(err, new(*leftError)):
+	case errors.As(err, new(*rollout.GaveUpError)):
 		return fmt.Errorf("%w; the workers on %s end when their connections are done", err, node)
 	case err != nil:
 		return err
@@ -146,7 +147,7 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 		case !runs:
 		case app.Placement.Pinned:
 			losses = append(losses, fmt.Sprintf("%s is pinned to %s, where its data is, and does not move to another server", name, node))
-		case !app.Stopped && !slices.ContainsFunc(mayRun(status, app), isOther):
+		case !app.Stopped && !slices.ContainsFunc(rollout.FindHosts(status.Members, app), isOther):
 			losses = append(losses, fmt.Sprintf("%s stops, because no other server may run it", name))
 		}
 	}

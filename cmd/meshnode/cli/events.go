@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
@@ -93,7 +94,7 @@ func (t *target) followEvents(ctx context.Context, c *console, client *api.Clien
 		}
 		next, err := api.Ask(ctx, client, api.OpEvents, q)
 		if err != nil && !failing && ctx.Err() == nil {
-			c.say("meshnode: %v; trying again", plainError(err))
+			c.say("meshnode: %v; trying again", connect.PlainError(err))
 		}
 		failing, last = err != nil, slices.DeleteFunc(next, func(e api.Event) bool { return !seen[e.ID].IsZero() })
 		if err := t.printEvents(c, last); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/cmd/meshnode/local"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/store/spec"
@@ -90,8 +91,8 @@ func TestStartFileAgain(t *testing.T) {
 	term.expect(t, "start eco.json -only api", exitDone, "api: unchanged; for new code: meshnode reload eco.json\n", "")
 	term.expect(t, "apply eco.json -only api", exitDone, "api: unchanged\n", "")
 	term.run(t, "apply eco.json -only api -json")
-	var got []outcome
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Outcome != outcomeUnchanged || got[0].Release != 4 {
+	var got []rollout.Outcome
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Outcome != rollout.Unchanged || got[0].Release != 4 {
 		t.Errorf("%v %+v", err, got)
 	}
 	if len(f.asked) > 0 {
@@ -196,8 +197,8 @@ func TestPlan(t *testing.T) {
 		t.Errorf("%d %s", code, term.errs)
 	}
 	term.run(t, "plan eco.json -json -only api")
-	var got []planned
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Action != actionChange || !got[0].Renewed {
+	var got []rollout.Change
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Action != rollout.ActionChange || !got[0].Renewed {
 		t.Errorf("%v %+v", err, got)
 	}
 	a := apiApp(term)

@@ -104,18 +104,3 @@ func TestWhatOnlyOneServerHas(t *testing.T) {
 		}
 	}
 }
-
-func TestWhereAnAppWouldRun(t *testing.T) {
-	status := membersOf("a:alive: b:suspect: c:failed: d:alive:")
-	status.Members[3].NoWorkers = true
-	for want, p := range map[string]spec.Placement{
-		"":                             {},
-		"a, b":                         {Nodes: []string{"a", "b", "c", "d"}},
-		"a (2 workers), b (2 workers)": {Total: 4},
-		"no server that is up":         {Nodes: []string{"c"}},
-	} {
-		if got := runsOn(status, spec.App{}, spec.App{Care: spec.Care{Placement: p}}); got != want {
-			t.Errorf("%+v: got %q, want %q", p, got, want)
-		}
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/reconcile"
 	"meshnode/store/spec"
@@ -37,52 +38,13 @@ func warnOfJobs(ctx context.Context, c *console, client *api.Client, apps []spec
 
 // runsAtOnce is how many workers a job has in the whole cluster, and on how many servers.
 func runsAtOnce(status api.Status, job spec.App) (workers, servers int) {
-	hosts := mayRun(status, job)
+	hosts := rollout.FindHosts(status.Members, job)
 	for _, m := range status.Members {
 		if slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == m.Node }) {
 			workers += cmp.Or(job.Workers, m.Cores, 1)
 		}
 	}
 	return workers, len(hosts)
-}
-
-// mayRun are the servers that may run an app.
-func mayRun(status api.Status, app spec.App) []reconcile.Host {
-	var out []reconcile.Host
-	for _, m := range status.Members {
-		if (m.Status == "alive" || m.Status == "suspect") && !m.NoWorkers && m.MayRun(app) {
-			out = append(out, reconcile.Host{Name: m.Node})
-		}
-	}
-	return out
-}
-
-// runsOn says which servers would run an app that does not run on all of them.
-func runsOn(status api.Status, old, app spec.App) string {
-	p := app.Placement
-	if p.IsZero() || app.Stopped {
-		return ""
-	}
-	placed := map[string]int{}
-	hosts := mayRun(status, app)
-	if p.Total > 0 {
-		placed = reconcile.Spread(p.Total, old.Placed, hosts)
-	} else {
-		for _, h := range hosts {
-			placed[h.Name] = 0
-		}
-	}
-	var out []string
-	for _, node := range slices.Sorted(maps.Keys(placed)) {
-		if k := placed[node]; k > 1 {
-			node = fmt.Sprintf("%s (%d workers)", node, k)
-		}
-		out = append(out, node)
-	}
-	if len(out) == 0 {
-		return "no server that is up"
-	}
-	return strings.Join(out, ", ")
 }
 
 // hostsText says which servers have the workers of an app that has a number of them in the whole cluster.

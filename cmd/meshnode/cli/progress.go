@@ -12,7 +12,8 @@ import (
 
 // progressView shows a deployment: on a terminal as a table that is drawn again and again, elsewhere as a line for each app that begins.
 type progressView struct {
-	*waiter
+	console *console
+	begun   map[string]bool // apps whose line was printed
 	redraws bool
 	drawn   int // lines on the screen
 }
@@ -20,36 +21,30 @@ type progressView struct {
 func (v *progressView) show(d api.Deployment) {
 	v.erase()
 	var t layout.Table
-	for _, item := range urgentFirstIf(len(d.Apps) > v.r.console.height-2, d.Apps) {
-		if item.Live != nil {
-			v.showFiles(*item.Live)
+	for _, item := range urgentFirstIf(len(d.Apps) > v.console.height-2, d.Apps) {
+		if !v.redraws && item.State == string(spec.Running) && !v.begun[item.App] {
+			v.begun[item.App] = true
+			v.console.say("%s: %s", item.App, beginText(item))
 		}
-		if key := item.App + "\n" + item.State; v.shown[key] == "" {
-			v.shown[key] = item.State
-			v.renew()
-			if !v.redraws && item.State == string(spec.Running) {
-				v.r.console.say("%s: %s", item.App, beginText(item))
-			}
-		}
-		t.Row("  "+item.App, progressText(item, v.r.console.width))
+		t.Row("  "+item.App, progressText(item, v.console.width))
 	}
 	if !v.redraws {
 		return
 	}
 	var b strings.Builder
 	for line := range strings.Lines(screen.Text(t.String())) {
-		if v.drawn < max(v.r.console.height-2, 1) {
-			b.WriteString(layout.Shorten(strings.TrimSuffix(line, "\n"), v.r.console.width-1) + "\n")
+		if v.drawn < max(v.console.height-2, 1) {
+			b.WriteString(layout.Shorten(strings.TrimSuffix(line, "\n"), v.console.width-1) + "\n")
 			v.drawn++
 		}
 	}
-	_ = v.r.console.write(b.String()) // the result is printed there too, and tells if that fails
+	_ = v.console.write(b.String()) // the result is printed there too, and tells if that fails
 }
 
 // erase moves the cursor up to the first line of the table, and clears the screen from there.
 func (v *progressView) erase() {
 	if v.drawn > 0 {
-		_ = v.r.console.write(fmt.Sprintf("\r\x1b[%dA\x1b[J", v.drawn))
+		_ = v.console.write(fmt.Sprintf("\r\x1b[%dA\x1b[J", v.drawn))
 		v.drawn = 0
 	}
 }

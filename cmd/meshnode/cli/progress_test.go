@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -33,7 +34,7 @@ func TestTextsOfADeployment(t *testing.T) {
 }
 
 func TestLargeUploadReportsEachQuarterOnce(t *testing.T) {
-	for total, want := range map[int64]int{largeEnough: 3, largeEnough - 8: 0} {
+	for total, want := range map[int64]int{rollout.LargeUpload: 3, rollout.LargeUpload - 8: 0} {
 		term := offline(t)
 		q := quarters{c: term.console, what: "shop"}
 		for eighth := range int64(9) {

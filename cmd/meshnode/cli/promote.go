@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
 
@@ -16,11 +17,10 @@ func promoteVerb() verb {
 		},
 		examples: []string{"meshnode promote api"},
 		declare: func(fs *flag.FlagSet) action {
-			return changeNamed(declareChange(fs), &fileFlags{}, change{
-				done: running,
-				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+			return changeNamed(declareChange(fs), &fileFlags{}, appVerb{
+				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return api.Ask(ctx, client, api.OpPromote, api.None{}, name)
-				},
+				}},
 			})
 		},
 	}

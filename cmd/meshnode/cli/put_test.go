@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"testing"
 
 	"meshnode/node/api"
@@ -45,22 +43,6 @@ func TestDeployFlagsArriveInTheRequest(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %q, want %q\n%s", flags, got, want, term.errs)
-		}
-	}
-}
-
-func TestPortionsFitIntoOneCommand(t *testing.T) {
-	large := spec.App{Dir: strings.Repeat("x", 120<<10)}
-	for _, c := range []struct {
-		apps []spec.App
-		want []int
-	}{{make([]spec.App, spec.MaxItems+1), []int{spec.MaxItems, 1}}, {slices.Repeat([]spec.App{large}, 5), []int{2, 2, 1}}} {
-		var got []int
-		for _, part := range portions(c.apps) {
-			got = append(got, len(part))
-		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("got portions of %v apps, want %v", got, c.want)
 		}
 	}
 }

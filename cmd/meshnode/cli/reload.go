@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
 
@@ -20,11 +21,11 @@ func reloadVerb() verb {
 		},
 		examples: []string{"meshnode reload api", "meshnode reload all", "meshnode reload ecosystem.config.js -env production"},
 		declare: func(fs *flag.FlagSet) action {
-			return renew(fs, "", change{
-				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+			return renew(fs, "", appVerb{
+				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
-				},
-				done: running, sparesStep: true,
+				}},
+				sparesSteps: true,
 			})
 		},
 	}

@@ -141,7 +141,7 @@ func TestChangeProposesTheAppsOfAProject(t *testing.T) {
 		}
 		r, _ := all[0].In.(api.DeployRequest)
 		if r.Project != "shop" || !r.SkipSteps || r.Settle != 9 || r.Parallel != want.parallel ||
-			strings.Join(namesOf(r.Apps), " ") != want.apps {
+			strings.Join(spec.NamesOf(r.Apps), " ") != want.apps {
 			t.Errorf("%q: got %+v, want %+v of shop, without steps, settling for 9 s", flags, r, want)
 		}
 		for _, app := range r.Apps {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -20,11 +21,11 @@ func restartVerb() verb {
 		},
 		examples: []string{"meshnode restart api"},
 		declare: func(fs *flag.FlagSet) action {
-			return renew(fs, spec.OrderStopFirst, change{
-				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+			return renew(fs, spec.OrderStopFirst, appVerb{
+				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: spec.OrderStopFirst}, name)
-				},
-				done: running, sparesStep: true,
+				}},
+				sparesSteps: true,
 			})
 		},
 	}

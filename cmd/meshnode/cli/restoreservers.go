@@ -100,7 +100,7 @@ func (s successors) check(from *snapshotFile, node string, pinned []spec.App) er
 	switch to := s.of[node]; {
 	case to == "" && len(pinned) > 0:
 		return api.Errorf(api.CodeConflict, remedy, "no server may take the place of %s: none that is up may run %s", node,
-			strings.Join(namesOf(pinned), " and "))
+			strings.Join(spec.NamesOf(pinned), " and "))
 	case to == "" && slices.ContainsFunc(from.shared, func(f sharedFolder) bool { return f.Node == node }):
 		return api.Errorf(api.CodeConflict, remedy, "no server may take the place of %s, which has shared files", node)
 	case barred(pinned, s.members[to]) != "":

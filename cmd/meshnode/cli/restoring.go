@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config/foldername"
 	"meshnode/store/fsm"
@@ -17,7 +18,7 @@ import (
 
 // restoration is what has to change for the configuration to be that of a snapshot.
 type restoration struct {
-	apps     []planned
+	apps     []rollout.Change
 	want     map[string]spec.App // as they are to be
 	settings map[string]string   // that change; "" = back to the default
 	notes    []string
@@ -29,7 +30,7 @@ type restoration struct {
 // changing are the names of the apps that change: first those that go, and with them their addresses. New ones come in
 // the order in which they were created, so that a database starts before its clients.
 func (r restoration) changing() (out []string) {
-	for _, action := range []string{actionDelete, actionChange, actionCreate} {
+	for _, action := range []string{rollout.ActionDelete, rollout.ActionChange, rollout.ActionCreate} {
 		first := len(out)
 		for _, p := range r.apps {
 			if p.Action == action {
@@ -51,7 +52,7 @@ func restoring(have, from *spec.Cluster) restoration {
 		old, known := have.Apps.Lookup(name)
 		kept, wanted := from.Apps.Lookup(name)
 		if !wanted {
-			r.apps = append(r.apps, planned{App: name, Action: actionDelete})
+			r.apps = append(r.apps, rollout.Change{App: name, Action: rollout.ActionDelete})
 			continue
 		}
 		if kept.Rollout.Open() {
@@ -62,9 +63,9 @@ func restoring(have, from *spec.Cluster) restoration {
 		app.Standing = spec.Standing{Modified: old.Modified, Learned: old.Learned}
 		app.Order = app.Order.Lasting()
 		r.want[name] = app
-		p := compare(old, app, known)
+		p := rollout.Compare(old, app)
 		if !known && !app.Bundle.IsZero() { // its keys would fill the screen
-			p.Changes = nil
+			p.Differences = nil
 		}
 		r.apps = append(r.apps, p)
 	}
@@ -86,7 +87,7 @@ func (r restoration) text() string {
 	for _, note := range r.notes {
 		b.WriteString(note + "\n")
 	}
-	b.WriteString(planText(r.apps) + recordsText(r.records))
+	b.WriteString(rollout.Describe(r.apps) + recordsText(r.records))
 	for _, key := range slices.Sorted(maps.Keys(r.settings)) {
 		to := r.settings[key]
 		if to == "" {
@@ -147,7 +148,7 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 	whole := true
 	switch changes := len(r.changing()) + len(r.settings) + len(r.records.Secrets) + len(r.records.Operators) + len(from.shared); {
 	case changes == 0 && s.json:
-		err = c.printJSON([]outcome{})
+		err = c.printJSON([]rollout.Outcome{})
 	case changes == 0 && len(gaps) == 0:
 		err = c.print("all is as in the file already")
 	case changes == 0:
@@ -157,7 +158,10 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 	default:
 		whole = restoreRecords(ctx, c, client, r.records)
 		if r.skipped, err = r.prepare(ctx, c, client, from, servers); err == nil {
-			err = s.run(ctx, c, client, r.changing(), r.change(have, from, servers))
+			v := r.change(have, from, servers)
+			runner := s.newRunner(ctx, c, client, v.wording)
+			runner.Each(ctx, r.changing(), v.Operation)
+			err = s.finish(ctx, c, runner)
 		}
 	}
 	if err == nil && (!whole || len(gaps)+len(r.skipped) > 0) {
@@ -181,10 +185,10 @@ func (r restoration) prepare(ctx context.Context, c *console, client *api.Client
 }
 
 // change makes one app after the other what the snapshot says.
-func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers successors) change {
+func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers successors) appVerb {
 	awaitsFiles := make(map[string]bool)
-	return change{
-		done: func(o outcome) string {
+	return appVerb{
+		wording: wording{done: func(o rollout.Outcome) string {
 			switch app, wanted := r.want[o.App]; {
 			case !wanted:
 				return o.App + ": deleted"
@@ -193,9 +197,9 @@ func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers succ
 			case app.Stopped:
 				return o.App + ": is known and stopped"
 			}
-			return running(o)
-		},
-		do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+			return o.Text()
+		}},
+		Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 			if _, wanted := r.want[name]; !wanted {
 				return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
 			}
@@ -204,17 +208,17 @@ func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers succ
 				return api.Change{}, err
 			}
 			request := api.StartRequest{App: r.want[name], Replace: known, Restored: servers.restored(r.saved[name])}
-			changed, err := put(ctx, client, old, request)
+			changed, err := rollout.Put(ctx, client, old, request)
 			if api.CodeOf(err) == api.CodeInvalid && strings.Contains(err.Error(), `unknown field "restored"`) { // an older node
 				request.Restored = nil
-				changed, err = put(ctx, client, old, request)
+				changed, err = rollout.Put(ctx, client, old, request)
 			}
 			if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(e.Message, name) {
 				err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
 			}
 			awaitsFiles[name] = changed.AwaitsFiles
 			return changed, err
-		},
+		}},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
 
@@ -40,8 +41,8 @@ func rollbackVerb() verb {
 				if args[0] == allApps {
 					return usagef("name the app: releases are counted for each by itself")
 				}
-				return changeNamed(f, &fileFlags{}, change{
-					do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+				return changeNamed(f, &fileFlags{}, appVerb{
+					Operation: rollout.Operation{Undoes: true, Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 						if release == 0 {
 							if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{isFile(args[0]), *force}); whole {
 								return changed, err
@@ -53,8 +54,7 @@ func rollbackVerb() verb {
 						}
 						warnOfGuards(c, changed)
 						return changed, err
-					},
-					done: running, undoes: true,
+					}},
 				})(ctx, c, input{args: args[:1]})
 			}
 		},
@@ -91,13 +91,13 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 		c.say("warning: %s", note)
 	}
 	switch {
-	case isOutdated(err) && !how.byFile:
+	case api.IsOutdated(err) && !how.byFile:
 		c.say("warning: only the app %s goes back: %v", name, err)
 		return api.Change{}, false, nil
 	case err == nil && d.ID == 0:
-		err = errUnchanged
+		err = rollout.ErrUnchanged
 	}
-	return api.Change{App: name, Deployment: d.ID}, !isOutdated(err), err
+	return api.Change{App: name, Deployment: d.ID}, !api.IsOutdated(err), err
 }
 
 // sayFormer says what a rollback has brought back. Where releases differ by their files alone that is nothing but new processes.

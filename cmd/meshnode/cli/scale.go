@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -26,12 +27,10 @@ func scaleVerb() verb {
 				if err != nil {
 					return err
 				}
-				return changeNamed(f, &fileFlags{}, change{
-					do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+				return changeNamed(f, &fileFlags{}, appVerb{
+					Operation: rollout.Operation{AnyRelease: true, Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 						return api.Ask(ctx, client, api.OpScale, api.ScaleRequest{Workers: workers}, name)
-					},
-					done: running,
-					any:  true,
+					}},
 				})(ctx, c, input{args: args[:1]})
 			}
 		},

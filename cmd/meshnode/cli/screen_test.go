@@ -106,10 +106,3 @@ func TestStatusOfJobsAndSilentServers(t *testing.T) {
 		t.Errorf("servers:\n%s", text)
 	}
 }
-
-func TestStoppedAppThatIsStarted(t *testing.T) {
-	p := planned{App: "api", Action: actionChange, Changes: []difference{{Key: "stopped", From: "true", To: "false"}}}
-	if text := planText([]planned{p}); !strings.HasPrefix(text, "api: is stopped, and is started\n") {
-		t.Error(text)
-	}
-}

@@ -121,7 +121,7 @@ func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *p
 
 // run has the server build the sources that the apps name, and puts the result in their place. It returns bundle.Result.Nodes.
 func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, req api.DeployRequest) (nodes []string, err error) {
-	main := req.Apps[max(slices.Index(namesOf(req.Apps), req.Project), 0)]
+	main := req.Apps[max(slices.Index(spec.NamesOf(req.Apps), req.Project), 0)]
 	output := &lineCleaner{to: c.errs}
 	made, err := api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
 		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory}})

@@ -82,7 +82,7 @@ func (s *snapshotFlags) download(ctx context.Context, client *api.Client, to io.
 	if s.shared {
 		t.Query = "shared"
 	}
-	if err = client.Transfer(ctx, api.OpBackup, t); !isOutdated(err) {
+	if err = client.Transfer(ctx, api.OpBackup, t); !api.IsOutdated(err) {
 		return content, err
 	} else if s.shared {
 		return content,

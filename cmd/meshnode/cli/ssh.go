@@ -61,7 +61,7 @@ func relay(ctx context.Context, c *console, args []string) error {
 	}
 	socket := t.socket(c)
 	dial := connect.DialSocket(socket, "")
-	err := plainError(connect.CheckNode(ctx, dial))
+	err := connect.PlainError(connect.CheckNode(ctx, dial))
 	if errors.Is(err, os.ErrPermission) && os.Geteuid() != 0 {
 		c.say("meshnode: this user may not open %s; log in as root or as the node's user, or allow sudo without a password", socket)
 		return local.RerunAsRoot(c.environ, connect.RelayVerb, "-addr", socket)

@@ -17,7 +17,7 @@ func (f *deployFlags) stageApps(ctx context.Context, c *console, client *api.Cli
 	if stage == "" {
 		return nil
 	}
-	originals, err := client.Apps(ctx, namesOf(apps))
+	originals, err := client.Apps(ctx, spec.NamesOf(apps))
 	if err != nil {
 		return err
 	}

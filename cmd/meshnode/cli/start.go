@@ -2,14 +2,13 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"flag"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
@@ -106,8 +105,17 @@ func (f *startFlags) more(c *console, in input) (input, error) {
 
 // startFile starts the apps of a file.
 func (f *startFlags) startFile(ctx context.Context, c *console, in input) error {
-	load := func(client *api.Client) ([]spec.App, error) { return f.load(ctx, c, client, in) }
-	return f.apply(ctx, c, f.file, load, fileChange{start: true, flags: f.app, remedy: "for new code: meshnode reload " + api.Word(in.args[0])})
+	return f.with(c, func(client *api.Client) error {
+		apps, err := f.load(ctx, c, client, in)
+		if err != nil {
+			return err
+		}
+		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, guessed: f.file.guessed(), flags: f.app}, rollout.Options{Start: true})
+		if err != nil {
+			return err
+		}
+		return f.showAndApply(ctx, c, client, plan, "for new code: meshnode reload "+api.Word(in.args[0]))
+	})
 }
 
 // load reads the app file that the arguments name. Of the flags of an app those count that PM2 takes beside a file: it says the rest.
@@ -240,27 +248,26 @@ func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Cli
 	if err != nil {
 		return err
 	}
-	r := f.newReport(c, client, change{done: running, do: restartStopped})
-	r.changeEach(ctx, slices.DeleteFunc(slices.Clone(apps), func(name string) bool { return !have[name].Stopped }))
+	r := f.newRunner(ctx, c, client, wording{})
+	r.Each(ctx, slices.DeleteFunc(slices.Clone(apps), func(name string) bool { return !have[name].Stopped }),
+		rollout.Operation{Send: restartStopped})
 	for _, name := range apps { // afterwards: an app may fail for lack of one that was stopped
-		if have[name].Stopped || r.fatal != nil || ctx.Err() != nil {
-			continue
-		}
-		if o, err := r.await(ctx, name, api.Change{Release: have[name].Release, Goal: api.GoalStarted}, errUnchanged); err != nil {
-			r.add(ctx, o, err)
-		} else {
-			r.fatal = r.sayRunning(ctx, name)
+		app := have[name]
+		if app.Name = name; !app.Stopped && r.CheckRunning(ctx, app) {
+			if err := f.sayRunning(ctx, c, client, name); err != nil {
+				return err
+			}
 		}
 	}
-	return r.end(ctx)
+	return f.finish(ctx, c, r)
 }
 
-func (r *report) sayRunning(ctx context.Context, name string) error {
-	d, err := api.Ask(ctx, r.client, api.OpDescribe, api.None{}, name)
-	if err == nil && r.json {
-		r.console.say("%s runs already", name)
+func (f *startFlags) sayRunning(ctx context.Context, c *console, client *api.Client, name string) error {
+	d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
+	if err == nil && f.json {
+		c.say("%s runs already", name)
 	} else if err == nil {
-		err = r.console.print("%s runs already, %d of %s ready", name, d.Status.Ready, layout.Plural(d.Status.Workers, "worker"))
+		err = c.print("%s runs already, %d of %s ready", name, d.Status.Ready, layout.Plural(d.Status.Workers, "worker"))
 	}
 	return err
 }
@@ -273,14 +280,13 @@ func restartStopped(ctx context.Context, client *api.Client, name string) (api.C
 	}
 	app := d.App
 	app.Stopped = false
-	return put(ctx, client, d.App, api.StartRequest{App: app, Replace: true})
+	return rollout.Put(ctx, client, d.App, api.StartRequest{App: app, Replace: true})
 }
 
 func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Client, in input) error {
 	f.app.Elsewhere(elsewhereThan(ctx, client))
 	useServersCores(ctx, client, f.app)
-	var names []string
-	apps := map[string]spec.App{}
+	var apps []spec.App
 	for _, script := range in.args {
 		app, err := f.made(c, script, in.after)
 		if f.replace && (err == nil || changesService(ctx, client, app)) {
@@ -289,23 +295,14 @@ func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Clien
 		if err != nil {
 			return err
 		}
-		if _, twice := apps[app.Name]; twice {
+		if slices.Contains(spec.NamesOf(apps), app.Name) {
 			return usagef("two of them would be called %s; start them one by one, each with a -name", app.Name)
 		}
-		names, apps[app.Name] = append(names, app.Name), app
+		apps = append(apps, app)
 	}
-	if err := warnOfApps(ctx, c, client, slices.Collect(maps.Values(apps)), appOrigin{}); err != nil {
+	if err := warnOfApps(ctx, c, client, apps, appOrigin{}); err != nil {
 		return err
 	}
-	return f.run(ctx, c, client, names, change{
-		done: running,
-		do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-			changed, err := api.Ask(ctx, client, api.OpStart, api.StartRequest{App: apps[name], Replace: f.replace})
-			var e *api.Error
-			if errors.As(err, &e) && e.Code == api.CodeConflict && e.Remedy == "" {
-				e.Remedy = "use reload for new code, -replace for new flags, or another -name"
-			}
-			return changed, err
-		},
-	})
+	plan := rollout.NewPlan(rollout.Cluster{}, apps, rollout.Options{Replace: f.replace, Grouping: rollout.OneByOne})
+	return f.applyPlan(ctx, c, client, plan, wording{})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
 
@@ -14,13 +15,13 @@ func stopVerb() verb {
 		examples: []string{"meshnode stop api", "meshnode start api"},
 		declare: func(fs *flag.FlagSet) action {
 			fs.Bool("watch", false, unheard) // PM2's, to watch no longer either: a stopped app is not watched here
-			return changeNamed(declareChange(fs), declareFile(fs, "env"), change{
-				do: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+			return changeNamed(declareChange(fs), declareFile(fs, "env"), appVerb{
+				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return api.Ask(ctx, client, api.OpStop, api.None{}, name)
-				},
-				done: func(o outcome) string {
+				}},
+				wording: wording{done: func(o rollout.Outcome) string {
 					return o.App + ": stopped; start it again with: meshnode start " + api.Word(o.App)
-				},
+				}},
 			})
 		},
 	}

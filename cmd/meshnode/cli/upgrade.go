@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"flag"
+	"fmt"
 	"path/filepath"
 	"time"
 
@@ -73,4 +74,26 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 func upgraded(ctx context.Context, client *api.Client) (api.Upgrade, error) {
 	return restartWait[api.Upgrade]{op: api.OpUpgraded, limit: upgradeLimit, goesOn: "the upgrade goes on; look with: meshnode version",
 		over: func(u api.Upgrade) bool { return !u.Running }}.run(ctx, client)
+}
+
+// restartWait waits for something in the middle of which the node is replaced, and gives no answer for a moment.
+type restartWait[T any] struct {
+	op     api.Operation[api.None, T]
+	over   func(T) bool
+	limit  time.Duration
+	goesOn string // what becomes of it when the operator does not wait
+}
+
+func (w restartWait[T]) run(ctx context.Context, client *api.Client) (out T, err error) {
+	bounded, cancel := context.WithTimeout(ctx, w.limit)
+	defer cancel()
+	for out, err = range api.Watch(bounded, client, w.op, api.None{}) {
+		if err == nil && w.over(out) || api.IsFinal(err) {
+			return out, err
+		}
+	}
+	if ctx.Err() != nil {
+		return out, fmt.Errorf("not waiting any longer, %s", w.goesOn)
+	}
+	return out, fmt.Errorf("not done after %s; look at the node's own output", w.limit)
 }

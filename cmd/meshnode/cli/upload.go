@@ -10,6 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/host/tool"
@@ -86,11 +87,8 @@ type quarters struct {
 	said int64
 }
 
-// largeEnough is from which size on somebody wants to know (bytes).
-const largeEnough = 64 << 20
-
 func (q *quarters) show(done, total int64) {
-	if part := done * 4 / max(total, 1); part > q.said && part < 4 && total >= largeEnough {
+	if part := done * 4 / max(total, 1); part > q.said && part < 4 && total >= rollout.LargeUpload {
 		q.said = part
 		q.c.say("%s: %s of %s packed", q.what, layout.HumanBytes(uint64(done)), layout.HumanBytes(uint64(total)))
 	}

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"io"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -63,19 +61,6 @@ func TestWayBackThatIsNotSeenToItsEnd(t *testing.T) {
 			term.ends(t, "rollback web 1 -wait 300ms", exitFailed, "web: not done after 300ms")
 		}
 	})
-}
-
-func TestInterruptAfterAStep(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	term := offline(t)
-	client := api.NewClient(func(context.Context) (net.Conn, error) { return nil, io.EOF })
-	r := (&changeFlags{target: &target{}, wait: time.Minute}).newReport(term.console, client, change{done: running})
-	r.follow(ctx, api.Deployment{ID: 9, Apps: []api.DeploymentItem{
-		{App: "migrate", Step: true, State: string(spec.Done), Release: 2}, {App: "web", State: string(spec.Running)}}}, nil)
-	if term.out.String() != "migrate: release 2 has run\n" || strings.Contains(term.errs.String(), "migrate") || r.code() != exitFailed {
-		t.Errorf("exit code %d\n%s%s", r.code(), term.out, term.errs)
-	}
 }
 
 func TestStopWhileWorkersSettle(t *testing.T) {
@@ -185,19 +170,6 @@ func TestUnchangedAppWithoutAnAnswer(t *testing.T) {
 		term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), never(api.OpProgress),
 			always(api.OpDescribe, api.Description{}))
 		term.ends(t, "start web -wait 50ms", exitFailed, "web: not done after 50ms")
-	})
-}
-
-// A request to a server whose link is down takes all the patience. The next one may reach another server.
-func TestSilentServerIsAskedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		answers := func(yield func(bool, error) bool) {
-			time.Sleep(patience + time.Second)
-			_ = yield(false, context.DeadlineExceeded) && yield(true, nil)
-		}
-		if err := until(t.Context(), answers, func(over bool) bool { return over }); err != nil {
-			t.Error(err)
-		}
 	})
 }
 

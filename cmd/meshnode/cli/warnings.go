@@ -58,3 +58,12 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 	}
 	return nil
 }
+
+// warnOfExposures names the well-known service ports that the apps would open to the network.
+func warnOfExposures(c *console, apps []spec.App) {
+	for _, app := range apps {
+		for _, e := range app.Exposures("") {
+			c.say("warning: %s; %s", e.What, e.Remedy)
+		}
+	}
+}

@@ -112,3 +112,12 @@ func whySilent(err error) string {
 	}
 	return err.Error()
 }
+
+// PlainError drops what the layers between wrapped around an error that says it all.
+func PlainError(err error) error {
+	var dial *DialError
+	if errors.As(err, &dial) {
+		return dial
+	}
+	return err
+}

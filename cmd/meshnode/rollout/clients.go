@@ -1,4 +1,4 @@
-package cli
+package rollout
 
 import (
 	"context"
@@ -12,26 +12,26 @@ import (
 	"meshnode/store/spec"
 )
 
-// unreachable is an error if an app runs and not all clients get to it, because a client address is not open on some server. What else keeps clients away is the
-// app's own will, and is said in a line of its own where tell is set.
-func unreachable(ctx context.Context, c *console, client *api.Client, o *outcome, tell bool) error {
+// checkReachable fails if an app runs, but a client address is not open on some server. With tell, it also notes where the app itself
+// keeps clients away.
+func (r *Runner) checkReachable(ctx context.Context, o *Outcome, tell bool) error {
 	if !slices.ContainsFunc(o.Nodes, func(n api.NodeProgress) bool { return n.Ready > 0 }) {
 		return nil
 	}
-	d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, o.App)
+	d, err := api.Ask(ctx, r.Client, api.OpDescribe, api.None{}, o.App)
 	if err != nil {
 		return nil //nolint:nilerr // the change is made, as it was asked for
 	}
-	why, everywhere := closedDoors(d, o.Nodes)
+	why, everywhere := findClosedPorts(d, o.Nodes)
 	for _, w := range d.Warnings {
-		if (w.Sites || w.Standby || w.Exposed) && (w.Remedy != spec.CloseOwnPort || !c.warnedOfOwnPort[o.App]) {
-			c.say("warning: %s; %s", w.What, w.Remedy)
+		if (w.Sites || w.Standby || w.Exposed) && (w.Remedy != spec.CloseOwnPort || !r.WarnedOfOwnPort[o.App]) {
+			r.note("warning: %s; %s", w.What, w.Remedy)
 		}
 		tell = tell && !w.Standby && !w.Exposed // the note would contradict the warning
 	}
 	if len(why) == 0 {
-		if note := reachText(d); tell && note != "" {
-			c.say("%s: %s", o.App, note)
+		if note := describeAccess(d); tell && note != "" {
+			r.note("%s: %s", o.App, note)
 		}
 		return nil
 	}
@@ -39,13 +39,13 @@ func unreachable(ctx context.Context, c *console, client *api.Client, o *outcome
 	if !everywhere {
 		who = "clients do not reach it by every server"
 	}
-	o.Outcome = outcomeFailed
+	o.Outcome = Failed
 	return fmt.Errorf("%s: runs, but %s (%s); it is opened by itself once that is mended", o.App, who, strings.Join(why, "; "))
 }
 
-// closedDoors says which client addresses are not open, and whether that is so on all servers that run the app. A Node.js worker that is not given its port asks for
+// findClosedPorts says which client addresses are not open, and whether that is so on all servers that run the app. A Node.js worker that is not given its port asks for
 // another one, or fails: what it asked for counts only where no worker runs.
-func closedDoors(d api.Description, nodes []api.NodeProgress) (why []string, everywhere bool) {
+func findClosedPorts(d api.Description, nodes []api.NodeProgress) (why []string, everywhere bool) {
 	everywhere = true
 	for _, n := range nodes {
 		i := slices.IndexFunc(d.Listeners, func(l api.Listener) bool {
@@ -60,8 +60,8 @@ func closedDoors(d api.Description, nodes []api.NodeProgress) (why []string, eve
 	return why, everywhere
 }
 
-// reachText says what keeps clients from an app that runs as it wants to; empty where they reach it.
-func reachText(d api.Description) string {
+// describeAccess says what keeps clients from an app that runs as it wants to; empty where they reach it.
+func describeAccess(d api.Description) string {
 	addrs := d.App.Addresses()
 	switch {
 	// clients come by the ports of all sites
@@ -88,13 +88,4 @@ func reachText(d api.Description) string {
 		text += ". To publish a web app, name its site with -host"
 	}
 	return text
-}
-
-// warnOfExposures names the well-known service ports that the apps would open to the network.
-func warnOfExposures(c *console, apps []spec.App) {
-	for _, app := range apps {
-		for _, e := range app.Exposures("") {
-			c.say("warning: %s; %s", e.What, e.Remedy)
-		}
-	}
 }

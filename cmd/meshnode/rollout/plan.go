@@ -1,0 +1,133 @@
+package rollout
+
+import (
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// Cluster is what a plan knows of the cluster.
+type Cluster struct {
+	Apps    api.Apps           // at least those that the plan is about, if they exist
+	Servers []api.MemberStatus // may be empty if no app has a placement
+}
+
+// Options say what a command wants besides making the apps as described.
+type Options struct {
+	Start   bool       // stopped apps start
+	Renew   bool       // the workers of unchanged apps are replaced
+	Order   spec.Order // in which they are replaced; empty for each app's own
+	Replace bool       // an app takes the place of one of its name that the plan has not seen
+
+	Grouping      Grouping
+	Project       string // empty for apps that run in place
+	SkipSteps     bool   // steps get their settings, and do not run
+	Canary, Share int    // as in api.StartRequest
+}
+
+// Grouping says whether the apps of a plan change in one deployment.
+type Grouping int
+
+// The groupings.
+const (
+	InOrder   Grouping = iota // a deployment if there is an order to keep
+	AsOneUnit                 // always a deployment
+	OneByOne                  // never; the plan has not read the apps
+)
+
+// Plan is what becomes of some apps.
+type Plan struct {
+	Options
+	Changes []Change // in the order of the app file
+}
+
+// NewPlan compares apps as they are described with the cluster.
+func NewPlan(current Cluster, desired []spec.App, o Options) Plan {
+	p := Plan{Options: o}
+	for _, app := range desired {
+		old := current.Apps[app.Name]
+		want := app // without a version to compare it with, the node adds its own defaults
+		if o.Grouping != OneByOne {
+			want = BaseOn(app, old, o.Start || o.Renew)
+		}
+		c := Compare(old, want)
+		c.renew = o.Renew && old.Name != "" && !old.Stopped && !want.Stopped && !want.Job() && old.SameProcess(want)
+		c.Renewed, c.RunsOn = c.Renewed || c.renew, describeServers(current.Servers, old, want)
+		p.Changes = append(p.Changes, c)
+	}
+	return p
+}
+
+// BaseOn completes a described app with what no file says: the version that it replaces, and whether it is stopped. old is zero for a
+// new app.
+func BaseOn(app, old spec.App, start bool) spec.App {
+	app = app.WithDefaults()
+	if old.Name == "" {
+		return app
+	}
+	app.Standing = old.Standing
+	app.Stopped = old.Stopped && (app.Stopped || !start)
+	return app
+}
+
+// Names returns the names of the plan's apps.
+func (p Plan) Names() []string {
+	names := make([]string, len(p.Changes))
+	for i, c := range p.Changes {
+		names[i] = c.App
+	}
+	return names
+}
+
+// Find returns the change of one app.
+func (p Plan) Find(name string) Change {
+	for _, c := range p.Changes {
+		if c.App == name {
+			return c
+		}
+	}
+	return Change{}
+}
+
+// IsEmpty reports whether nothing would change.
+func (p Plan) IsEmpty() bool {
+	for _, c := range p.Changes {
+		if c.Action != ActionNone {
+			return false
+		}
+	}
+	return true
+}
+
+// Summary is the text that a command prints before it carries the plan out. It leaves out unchanged apps, and the keys of new ones.
+func (p Plan) Summary() string {
+	var shown []Change
+	for _, c := range p.Changes {
+		if c.RunsOn = ""; c.Action == ActionCreate {
+			c.Differences = nil
+		}
+		if c.Action != ActionNone {
+			shown = append(shown, c)
+		}
+	}
+	return Describe(shown)
+}
+
+// hasStep reports whether an app may have to wait for a step, or a step has its outcome recorded.
+func (p Plan) hasStep() bool {
+	for i, c := range p.Changes {
+		if c.Want.LooksLikeStep() && len(c.Before.Learned) == 0 && (i < len(p.Changes)-1 || !c.Before.Step.IsZero()) {
+			return true
+		}
+	}
+	return false
+}
+
+// needsDeployment reports whether the leader carries the plan out. A deployment locks its apps, so it is not used without need.
+func (p Plan) needsDeployment(detach bool) bool {
+	return p.Grouping == AsOneUnit || p.Grouping == InOrder && (p.hasStep() || !detach && len(p.Changes) > 1)
+}
+
+// worksOneByOne reports whether single requests give the same result, as servers without deployments need it.
+func (p Plan) worksOneByOne() bool {
+	return !p.hasStep() && (p.Project == "" || len(p.Changes) == 1 && !p.Changes[0].Want.IsStaged())
+}

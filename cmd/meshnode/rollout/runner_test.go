@@ -1,0 +1,131 @@
+package rollout
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"meshnode/cmd/meshnode/connect"
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+func TestNodeGoesAwayWhileWaiting(t *testing.T) {
+	err := explainGivingUp("api", &connect.DialError{Path: "/s", Err: context.DeadlineExceeded})
+	want := "api: the change is made, but how far it is cannot be told: the node cannot be reached at /s: context deadline exceeded"
+	if err.Error() != want {
+		t.Error(err)
+	}
+}
+
+func TestTheSameReasonIsSaidOnce(t *testing.T) {
+	fails := func(node, why string) api.NodeProgress {
+		return api.NodeProgress{Node: node, Want: 1, State: api.StateFailed, Error: why}
+	}
+	_, err := judgeNodes(Outcome{App: "api", Nodes: []api.NodeProgress{fails("a", "no database"), fails("b", "no file"), fails("c", "no database")}})
+	if want := "api: does not run (a, c: no database; b: no file); look with: meshnode logs api"; err == nil || err.Error() != want {
+		t.Errorf("%v, want %s", err, want)
+	}
+}
+
+// A request to a server whose link is down takes all of maxSilence. The next one may reach another server.
+func TestSilentServerIsAskedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answers := func(yield func(bool, error) bool) {
+			time.Sleep(maxSilence + time.Second)
+			_ = yield(false, context.DeadlineExceeded) && yield(true, nil)
+		}
+		if err := WatchUntil(t.Context(), answers, func(over bool) bool { return over }); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestReachText(t *testing.T) {
+	for addrs, want := range map[string]string{
+		"":                              "it listens on no port",
+		":3000":                         "",
+		"0.0.0.0:3000":                  "",
+		"10.0.0.1:3000":                 "",
+		"example.com:80":                "",
+		"[::]:3000":                     "",
+		"127.0.0.1:3000":                "programs on every server of the cluster reach it at 127.0.0.1:3000;",
+		"[::1]:3000":                    "programs on every server of the cluster reach it at [::1]:3000;",
+		"localhost:3000":                "programs on every server of the cluster reach it at localhost:3000;",
+		"127.0.0.1:53/udp":              "programs on every server of the cluster reach it at 127.0.0.1:53/udp;",
+		"127.0.0.1:3000 127.0.0.1:3001": "programs on every server of the cluster reach it at 127.0.0.1:3000, 127.0.0.1:3001;",
+		"127.0.0.1:3000 :3001":          "",
+	} {
+		var d api.Description
+		d.App.Standing, d.App.Command = spec.Standing{Learned: strings.Fields(addrs)}, []string{"node", "/server.js"}
+		if got := describeAccess(d); !strings.HasPrefix(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q: %q, want %q", addrs, got, want)
+		}
+	}
+	d := api.Description{App: spec.App{Command: []string{"python3", "/app.py"}}}
+	if got := describeAccess(d); !strings.HasPrefix(got, "if it listens on a port, it serves that by itself") {
+		t.Errorf("a program that may hold a port itself: %q", got)
+	}
+	if d.App.Web.Hosts = []string{"shop.test"}; describeAccess(d) != "" {
+		t.Errorf("a site: %q", describeAccess(d))
+	}
+	if d.App.Learned, d.App.Web.OwnPortClosed = []string{":3000"}, true; describeAccess(d) != "" {
+		t.Errorf("a site that has closed its own port: %q", describeAccess(d))
+	}
+}
+
+func TestPortionsFitIntoOneCommand(t *testing.T) {
+	large := spec.App{Dir: strings.Repeat("x", 120<<10)}
+	for _, c := range []struct {
+		apps []spec.App
+		want []int
+	}{{make([]spec.App, spec.MaxItems+1), []int{spec.MaxItems, 1}}, {slices.Repeat([]spec.App{large}, 5), []int{2, 2, 1}}} {
+		var got []int
+		for _, part := range splitBySize(c.apps) {
+			got = append(got, len(part))
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("got portions of %v apps, want %v", got, c.want)
+		}
+	}
+}
+
+func TestFormerReleaseThatDoesNotStartAgain(t *testing.T) {
+	refusal := &api.Refusal{Release: 3, Kept: 2, Node: "a", Reason: "exited with code 1"}
+	stuck := api.NodeProgress{Node: "a", Want: 2, Release: 3, State: api.StateFailed, Error: "no file"}
+	_, err := judgeNodes(Outcome{App: "api", Release: 3, Refused: refusal, Nodes: []api.NodeProgress{stuck}})
+	want := "api: release 3 is refused (a: exited with code 1), and release 2 does not start again (a: no file); " +
+		"it is tried until it does, look with: meshnode describe api"
+	if err == nil || err.Error() != want {
+		t.Errorf("%v, want %s", err, want)
+	}
+}
+
+type recorder struct{ lines []string }
+
+func (r *recorder) Note(text string)        { r.lines = append(r.lines, text) }
+func (*recorder) Deployment(api.Deployment) {}
+func (r *recorder) Outcome(o Outcome, failure error) error {
+	if failure == nil {
+		r.Note(o.Text())
+	}
+	return nil
+}
+
+func TestInterruptAfterAStep(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var seen recorder
+	r := Runner{Client: api.NewClient(func(context.Context) (net.Conn, error) { return nil, io.EOF }), Observer: &seen,
+		Limits: Limits{Wait: time.Minute}}
+	r.follow(ctx, api.Deployment{ID: 9, Apps: []api.DeploymentItem{
+		{App: "migrate", Step: true, State: string(spec.Done), Release: 2}, {App: "web", State: string(spec.Running)}}}, nil)
+	if !slices.Equal(seen.lines, []string{"migrate: release 2 has run"}) || r.Succeeded() {
+		t.Errorf("succeeded: %t, with %q", r.Succeeded(), seen.lines)
+	}
+}
