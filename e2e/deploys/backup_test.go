@@ -79,7 +79,7 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 		t.Errorf("the certificates are:\n%s", certificates)
 	}
 	r = p.N.Must("snapshot", "restore", "-yes", file)
-	project.ExpectText(t, r, "shop: unchanged", "shared/shop on h3 has files, which stay")
+	project.ExpectText(t, r, "shop: unchanged", "shared/shop/uploads on h3 has the files of the snapshot already")
 }
 
 func TestRestoreRunsNoStepOfEveryServer(t *testing.T) {

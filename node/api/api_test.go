@@ -49,7 +49,7 @@ func TestOperatorRoutes(t *testing.T) {
 		{question{OpProgress.pattern, "api", "", ProgressQuery{3}}, f.progress,
 			func() (any, error) { return Ask(ctx, client, OpProgress, ProgressQuery{Release: 3}, "api") }},
 		{question{OpStart.pattern, "", "", request}, changed(), func() (any, error) { return Ask(ctx, client, OpStart, request) }},
-		{question{OpReload.pattern, "api", "", ReloadRequest{spec.OrderStopFirst}}, changed(), func() (any, error) {
+		{question{OpReload.pattern, "api", "", ReloadRequest{Order: spec.OrderStopFirst}}, changed(), func() (any, error) {
 			return Ask(ctx, client, OpReload, ReloadRequest{Order: spec.OrderStopFirst}, "api")
 		}},
 		{question{OpReload.pattern, "api", "", ReloadRequest{}}, changed(),

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -9,8 +10,16 @@ import (
 
 // DeployRequest asks for a deployment of apps, in their order.
 type DeployRequest struct {
-	// Project is the name for a new project; empty for apps that run in place. Apps that have a project stay in it.
+	// Project is empty for apps that run in place. Without a Source it only names a new project: apps that have one stay in it.
 	Project string `json:"project,omitempty"`
+	// Source is what the project is recognized by from now on.
+	Source *spec.Source `json:"source,omitempty"`
+	// Renamed has the former name of each new app that replaces one of the project. It gets that one's secrets and shared folder.
+	Renamed map[string]string `json:"renamed,omitempty"`
+	// Splits moves the apps out of their project, and gives them the shared folder of this one.
+	Splits bool `json:"splits,omitempty"`
+	// AllowProductionSecrets lets the steps of a stage run with secrets that production has too.
+	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
 	// Apps are based on the version in their Modified, which is 0 for a new app.
 	Apps []spec.App `json:"apps"`
 	// Renew names the apps that get new workers even if nothing has changed.
@@ -58,16 +67,29 @@ const TakenBack = "taken back with meshnode rollback"
 
 // DeploymentItem is one app of a deployment.
 type DeploymentItem struct {
-	App     string    `json:"app"`
-	Step    bool      `json:"step,omitempty"`     // later apps wait for its end
-	Idle    bool      `json:"idle,omitempty"`     // it is a step that does not run this time
-	State   string    `json:"state"`              // `waiting`, `running`, `done`, `failed`, `rolled-back` or `skipped`
-	Release uint64    `json:"release"`            // the release that the deployment gives it
-	Index   uint64    `json:"index"`              // number of the change with which it began; 0 if it has not
-	Why     string    `json:"why,omitempty"`      // why it has failed, gone back or been left out
-	Node    string    `json:"node,omitempty"`     // where it has failed
-	Tail    []string  `json:"tail,omitempty"`     // last output of the worker that failed
-	Live    *Progress `json:"progress,omitempty"` // how far the servers are, while it is running
+	App      string    `json:"app"`
+	Step     bool      `json:"step,omitempty"`      // later apps wait for its end
+	Idle     bool      `json:"idle,omitempty"`      // it is a step that does not run this time
+	State    string    `json:"state"`               // `waiting`, `running`, `done`, `failed`, `rolled-back` or `skipped`
+	Release  uint64    `json:"release"`             // the release that the deployment gives it
+	Index    uint64    `json:"index"`               // number of the change with which it began; 0 if it has not
+	Why      string    `json:"why,omitempty"`       // why it has failed, gone back or been left out
+	Node     string    `json:"node,omitempty"`      // where it has failed
+	Tail     []string  `json:"tail,omitempty"`      // last output of the worker that failed
+	Live     *Progress `json:"progress,omitempty"`  // how far the servers are, while it is running
+	WaitsFor *Run      `json:"waits_for,omitempty"` // a former run of the step, which has to end first
+}
+
+// Run is a process of a step.
+type Run struct {
+	Node    string `json:"node"`
+	Release uint64 `json:"release"`
+}
+
+// Describe says that a step waits for this run, and how to end it.
+func (r Run) Describe(step string) string {
+	return fmt.Sprintf("the former run of release %d on %s has not ended; to end it: meshnode stop %s, and deploy again", r.Release, r.Node,
+		Word(step))
 }
 
 func (d Deployment) note(to *draft) {
@@ -87,4 +109,5 @@ type Membership struct {
 	Project string   `json:"project,omitempty"` // the project that it was deployed with
 	URLs    []string `json:"urls,omitempty"`    // where its site is reached
 	Step    string   `json:"step,omitempty"`    // of a step: `running`, `done`, `failed` or `skipped`
+	Main    bool     `json:"main,omitempty"`    // its name also stands for its project, in `rollback` and `change`
 }

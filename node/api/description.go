@@ -128,8 +128,10 @@ type LocalStatus struct {
 	Deliveries map[string]Delivery           `json:"deliveries,omitempty"` // by app; those whose files are deployed
 	Addresses  []LocalAddress                `json:"addresses,omitempty"`
 	// SharedFolders are the names in the scope under which the server keeps shared files.
-	SharedFolders []string                `json:"shared_folders,omitempty"`
-	Traffic       map[string]LocalTraffic `json:"traffic,omitempty"` // by app
+	SharedFolders []string `json:"shared_folders,omitempty"`
+	// Data are the shared paths with written files, by Bundle.Project; nil if they were not asked for, or the server is older.
+	Data    map[string][]string     `json:"data,omitzero"`
+	Traffic map[string]LocalTraffic `json:"traffic,omitempty"` // by app
 	LocalInsights
 }
 

@@ -58,6 +58,7 @@ var (
 	OpDeploy          = Operation[DeployRequest, Deployment]{"POST /v1/deployments", RoleAdmin, "deploy"}
 	OpDeployment      = Operation[None, Deployment]{"GET /v1/deployments/{id}", RoleViewer, ""}
 	OpRollbackProject = Operation[ProjectRollbackRequest, Deployment]{"POST /v1/projects/{project}/rollback", RoleAdmin, "rollback"}
+	OpProjects        = Operation[None, Projects]{"GET /v1/projects", RoleViewer, ""}
 	// OpMissingChunks and OpKeepChunks bring the files of a release to the node before anything of it is changed: what is recorded is its start.
 	OpMissingChunks = Operation[ChunkNames, ChunkNames]{"POST /v1/chunks/missing", RoleAdmin, ifRefused + "deploy"}
 	OpKeepChunks    = Operation[Blob, None]{"POST /v1/chunks", RoleAdmin, ifRefused + "deploy"}
@@ -116,6 +117,7 @@ var (
 	OpBackup            = TransferOperation{"GET /v1/backup", RoleAdmin, "snapshot save"}
 	OpRestoreShared     = TransferOperation{"POST /v1/members/{node}/shared", RoleAdmin, "snapshot restore"}
 	OpRestoreRecords    = Operation[RestoredRecords, None]{"POST /v1/restore", RoleAdmin, "snapshot restore"}
+	OpReseal            = Operation[ResealRequest, []SealedText]{"POST /v1/restore/secrets", RoleAdmin, ifRefused + "snapshot restore"}
 	OpDrain             = Operation[DrainRequest, Change]{"POST /v1/members/{node}/drain", RoleAdmin, "drain"}
 	OpRecovered         = Operation[None, Recovery]{"GET /v1/recover", roleServer, ""}
 	OpRecover           = Operation[RecoverRequest, Recovery]{"POST /v1/recover", roleServer, "recover"}

@@ -134,6 +134,8 @@ func (q ProgressQuery) values() url.Values {
 // ReloadRequest asks for a new release of the same app.
 type ReloadRequest struct {
 	Order spec.Order `json:"order"` // in which workers are replaced; empty = the app's own
+	// AllowProductionSecrets is as in DeployRequest.
+	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
 }
 
 // ScaleRequest asks for another number of workers per node: "4", "+1", "-1" or "max".

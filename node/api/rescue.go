@@ -22,6 +22,20 @@ type Snapshot struct {
 type RestoredRecords struct {
 	Secrets   map[string]spec.Secret   `json:"secrets,omitempty"`
 	Operators map[string]spec.Operator `json:"operators,omitempty"`
+	Sources   map[string]spec.Source   `json:"sources,omitempty"` // by project; these replace what the cluster has
+}
+
+// ResealRequest asks for the secrets of a snapshot as the present cluster key seals them. It changes nothing.
+type ResealRequest struct {
+	FormerKey string       `json:"former_key,omitempty"` // the cluster key of the snapshot's time, if it was another
+	Texts     []SealedText `json:"texts"`
+}
+
+// SealedText is a secret variable of an app, or without App one of the secrets that the servers share.
+type SealedText struct {
+	App  string `json:"app,omitempty"`
+	Name string `json:"name"`
+	Text string `json:"text"` // in an answer, empty if no key opens it
 }
 
 func (r RestoredRecords) note(to *draft) {

@@ -16,6 +16,7 @@ type Scope struct {
 	Limited bool     // Limited: the question is about Apps alone, which may be none.
 	Apps    []string // Apps need not exist.
 	Brief   bool     // Brief leaves warnings, listeners and exits out of a LocalStatus.
+	Data    bool     // Data asks for LocalStatus.Data, and for the server's shared folders.
 }
 
 // Only returns the scope of everything about the named apps.
@@ -23,6 +24,9 @@ func Only(apps ...string) Scope { return Scope{Limited: true, Apps: apps} }
 
 // Brief returns the scope of the server itself, and of the workers and the progress of the named apps.
 func Brief(apps ...string) Scope { return Scope{Limited: true, Apps: apps, Brief: true} }
+
+// DataScope returns the scope of the server itself, and of the files that apps have written there.
+func DataScope() Scope { return Scope{Limited: true, Brief: true, Data: true} }
 
 // Has reports whether an app is in the scope.
 func (s Scope) Has(app string) bool { return !s.Limited || slices.Contains(s.Apps, app) }
@@ -52,12 +56,15 @@ func (s Scope) values() url.Values {
 	if s.Brief {
 		v.Set("brief", "true")
 	}
+	if s.Data {
+		v.Set("data", "true")
+	}
 	return v
 }
 
 func (Scope) from(r Request) (Scope, error) {
 	v := r.http.URL.Query()
-	return Scope{Limited: v.Has("limited"), Apps: v["app"], Brief: v.Has("brief")}, nil
+	return Scope{Limited: v.Has("limited"), Apps: v["app"], Brief: v.Has("brief"), Data: v.Has("data")}, nil
 }
 
 // Apps are apps by name, as the configuration has them.

@@ -27,6 +27,14 @@ func (v *View) PermanentServers() []store.Server {
 	return slices.DeleteFunc(slices.Clone(v.Store.Servers()), func(s store.Server) bool { return mesh.IsTemporary(s.ID) && !s.Voter })
 }
 
+// PermanentNames are the names of PermanentServers.
+func (v *View) PermanentNames() (names []string) {
+	for _, s := range v.PermanentServers() {
+		names = append(names, ServerName(s.ID))
+	}
+	return names
+}
+
 // PermanentOthers are the other permanent members that are up.
 func (v *View) PermanentOthers() []mesh.Member {
 	return slices.DeleteFunc(v.Others(), mesh.Member.IsTemporary)

@@ -29,7 +29,7 @@ func (c *apps) routes() []api.Route {
 		api.OpReload.By(c.reload), api.OpScale.By(c.scale), api.OpStop.By(c.stop), api.OpDelete.By(c.delete), api.OpKept.By(c.kept),
 		api.OpReleases.By(c.releases), api.OpRollback.By(c.rollback), api.OpPromote.By(c.promote),
 		api.OpDeploy.By(c.deploy), api.OpDeployment.By(c.deployment).Watchable(c.watchConfig),
-		api.OpRollbackProject.By(c.rollbackProject), api.OpDrain.By(c.drain),
+		api.OpRollbackProject.By(c.rollbackProject), api.OpDrain.By(c.drain), api.OpProjects.By(c.projects),
 	}
 }
 
@@ -81,7 +81,7 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	checked := make(map[string]bool)
 	waits := c.awaitsFiles(ctx, r, checked)
 	r.App.Stopped = r.App.Stopped || waits
-	app, err := c.prepare(ctx, r.App, checked)
+	app, err := c.prepare(ctx, r.App, c.cluster.State().Apps.Named(r.App.Name), checked)
 	if err == nil {
 		r.Restored, err = c.readableRestored(ctx, r.Restored)
 	}
@@ -135,7 +135,8 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 }
 
 // prepare returns an app as the configuration holds it: checked, and with its secrets sealed. checked holds the bundles that are complete.
-func (c *apps) prepare(ctx context.Context, app spec.App, checked map[string]bool) (spec.App, error) {
+// old has the passwords that it keeps.
+func (c *apps) prepare(ctx context.Context, app, old spec.App, checked map[string]bool) (spec.App, error) {
 	app = app.WithDefaults()
 	if err := app.Validate(); err != nil {
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -143,10 +144,9 @@ func (c *apps) prepare(ctx context.Context, app spec.App, checked map[string]boo
 	if c.keys != nil { // without a cluster key nothing can be sealed
 		app = app.MovePasswordToSecrets()
 	}
-	old := c.cluster.State().Apps.Named(app.Name)
 	app, err := c.withFiles(ctx, app, checked)
 	if err == nil {
-		app, err = c.keys.SealSecrets(app, old)
+		app, err = c.keys.SealSecrets(app, c.cluster.State().Apps.Named(app.Name))
 	}
 	if err != nil {
 		return app, err
@@ -210,7 +210,7 @@ func (c *apps) reload(ctx context.Context, r api.Request, in api.ReloadRequest) 
 	if state := c.cluster.State(); !state.Apps.Named(r.App).Step.IsZero() {
 		step := state.Apps.Named(r.App).Clone()
 		step.Stopped = false
-		return c.renewStep(ctx, step, deployment.Request{RunsSteps: true}, state)
+		return c.renewStep(ctx, step, deployment.Request{RunsSteps: true, AllowProductionSecrets: in.AllowProductionSecrets}, state)
 	}
 	return c.update(ctx, r.App, func(a *spec.App) (bool, error) {
 		a.Order, a.Stopped = ordered(a.Order, in.Order), false
@@ -241,6 +241,7 @@ func (c *apps) delete(ctx context.Context, r api.Request, _ api.None) (api.Chang
 	if !c.cluster.State().Apps.Has(name) {
 		return api.Change{}, c.notFound(name)
 	}
+	c.keepSourceOf(ctx, c.cluster.State().Apps.Named(name))
 	index, err := c.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: name, PrevModified: fsm.Any}})
 	if err != nil {
 		return api.Change{}, err

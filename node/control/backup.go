@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +23,7 @@ func (c *rescue) backup(ctx context.Context, r api.Request, _ io.Reader, out io.
 	if err != nil {
 		return err
 	}
+	sources, data := state.Sources, state.Data
 	state = state.Settled()
 	raw, err := fsm.EncodeState(state)
 	if err != nil {
@@ -31,6 +31,15 @@ func (c *rescue) backup(ctx context.Context, r api.Request, _ io.Reader, out io.
 	}
 	w := backup.NewWriter(out)
 	w.Summary.Node, w.Summary.Current = c.cluster.Node, current
+	w.Summary.Sources, w.Summary.Data = make(map[string]spec.Source), api.CurrentData(data, nil, c.cluster.PermanentNames())
+	for app := range state.Apps.Shared() {
+		if source, recorded := sources[app.ProjectName()]; recorded {
+			w.Summary.Sources[app.ProjectName()] = source
+		}
+		if _, err := c.keys.Secrets(*app); err != nil {
+			w.Summary.Missing = append(w.Summary.Missing, fmt.Sprintf("usable secrets of %s: %v", app.Name, err))
+		}
+	}
 	if err = w.AddBytes(backup.Configuration, raw); err == nil && r.Has("shared") {
 		err = c.addAllShared(ctx, w)
 		w.Summary.Missing = append(w.Summary.Missing, c.pinnedToAbsent(state)...)
@@ -134,7 +143,7 @@ func (c *rescue) addReleases(ctx context.Context, w *backup.Writer, state *spec.
 	return nil
 }
 
-// restoreShared passes shared folders on to the server that is to have them. The answer names the projects whose files stay.
+// restoreShared passes shared folders on to the server that is to have them. The answer is a backup.Result.
 func (c *rescue) restoreShared(ctx context.Context, r api.Request, in io.Reader, out io.Writer) error {
 	node := r.Part("node")
 	if node == c.cluster.Node {
@@ -150,12 +159,15 @@ func (c *rescue) restoreShared(ctx context.Context, r api.Request, in io.Reader,
 }
 
 func (c *rescue) restoreLocalShared(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
-	kept, err := c.o.Workers.Files.RestoreShared(in)
+	result, err := c.o.Workers.Files.RestoreShared(in)
 	if err != nil {
 		return fmt.Errorf("restore the shared paths on %s: %w", c.cluster.Node, err)
 	}
-	_, err = io.WriteString(out, strings.Join(kept, "\n"))
-	return err
+	return result.Encode(out)
+}
+
+func (c *rescue) reseal(_ context.Context, _ api.Request, in api.ResealRequest) ([]api.SealedText, error) {
+	return c.keys.Reseal(in)
 }
 
 // restoreRecords adds the certificates and operators of a snapshot that the cluster lacks.
@@ -178,6 +190,9 @@ func (c *rescue) restoreRecords(ctx context.Context, _ api.Request, in api.Resto
 		if _, has := c.cluster.State().Operators[name]; !has {
 			commands = append(commands, fsm.Command{Operator: &fsm.Operator{Name: name, Operator: &o}})
 		}
+	}
+	for project, source := range in.Sources { // the command sends them only if api.Projects.Recording is true
+		commands = append(commands, fsm.Command{Identify: &fsm.Identify{Project: project, Source: source}})
 	}
 	for _, command := range commands {
 		if _, err := c.cluster.Propose(ctx, command); err != nil {

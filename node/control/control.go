@@ -104,6 +104,7 @@ func (c *Control) Run(ctx context.Context) {
 	wait.Go(func() { c.output.keepLogs(ctx) })
 	wait.Go(func() { c.rescue.followRecovery(ctx) })
 	wait.Go(func() { c.records.keepCopies(ctx) })
+	wait.Go(func() { c.apps.recordData(ctx) })
 	wait.Go(func() { c.o.Insights.run(ctx) })
 	wait.Wait()
 }

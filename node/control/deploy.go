@@ -30,43 +30,69 @@ func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) 
 		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
 	}
 	state := c.cluster.State()
-	project, notes := projectOf(in, state, all)
-	r := deployment.Request{RunsSteps: !in.SkipSteps, Deployment: spec.Deployment{Project: project,
-		Parallel: max(in.Parallel, 1), Settle: min(max(in.Settle, 0), spec.MaxTimeout), Share: in.Share}}
+	owner := c.ownerOf(ctx, in, state, all)
+	r := deployment.Request{RunsSteps: !in.SkipSteps, AllowProductionSecrets: in.AllowProductionSecrets, Deployment: spec.Deployment{
+		Project: owner.Project, Parallel: max(in.Parallel, 1), Settle: min(max(in.Settle, 0), spec.MaxTimeout), Share: in.Share}}
 	if r.Deployment.Hold = c.canaryServers(in.Canary, in.Share); r.Deployment.Hold > 0 && c.cluster.Alive() < 2 {
-		return api.Deployment{}, noCanary(cmp.Or(project, in.Apps[0].Name))
+		return api.Deployment{}, noCanary(cmp.Or(owner.Project, in.Apps[0].Name))
 	}
-	checked := make(map[string]bool)
-	for _, app := range in.Apps {
-		if !app.Bundle.IsZero() { // the folder of an app's shared files never changes
-			app.Bundle.Project = cmp.Or(state.Apps.Named(app.Name).Bundle.Project, project)
-		}
-		w := deployment.Wanted{Renew: slices.Contains(in.Renew, app.Name)}
-		if w.App, err = c.prepare(ctx, app, checked); err == nil {
+	apps, err := deployment.Adopt(in, owner, state, c.keys)
+	if err == nil && slices.ContainsFunc(apps, func(app spec.App) bool { return !app.Bundle.IsZero() }) {
+		err = owner.Check(apps, state, c.listProjects(ctx, state))
+	}
+	if err == nil {
+		r.Apps, err = c.prepareAll(ctx, in, apps, all)
+	}
+	if err != nil {
+		return api.Deployment{}, err
+	}
+	out, err := c.propose(ctx, r, state, all)
+	if err != nil {
+		return out, err
+	}
+	d, _ := c.cluster.State().Deployment(out.ID)
+	out.Notes = slices.Concat(warnOfSeparateFolders(apps), warnOfUntriedSteps(d))
+	if err := c.recordSource(ctx, owner.Project, in.Source, all); err != nil { // its bundles still say where it comes from
+		out.Notes = append(out.Notes, fmt.Sprintf("the source of %s is not recorded before its next deploy: %v", owner.Project, err))
+	}
+	return out, nil
+}
+
+// prepareAll checks and seals the apps of a request.
+func (c *apps) prepareAll(ctx context.Context, in api.DeployRequest, apps []spec.App, all map[string]api.LocalStatus) (
+	wanted []deployment.Wanted, err error,
+) {
+	checked, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
+	for _, app := range apps {
+		w := deployment.Wanted{Renew: slices.Contains(in.Renew, app.Name),
+			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.mayRecordProjects(all)}
+		if w.App, err = c.prepare(ctx, app, state.Apps.Named(cmp.Or(in.Renamed[app.Name], app.Name)), checked); err == nil {
 			w.App, err = c.fitToServers(w.App, all)
 		}
-		if err == nil {
+		if err == nil && !w.Switches {
 			err = cmp.Or(c.fits(w.App, all), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
 		}
-		if err != nil && (project != "" || api.CodeOf(err) != api.CodeInvalid) {
-			return api.Deployment{}, err
+		if err != nil && (in.Project != "" || api.CodeOf(err) != api.CodeInvalid) {
+			return nil, err
 		} else if err != nil { // apps that run in place fail one by one
 			w.App, w.Refusal = app, spec.Clip(err.Error(), spec.MaxWhyBytes)
 		}
-		r.Apps = append(r.Apps, w)
+		wanted = append(wanted, w)
 	}
-	out, err := c.propose(ctx, r, state, all)
-	d, _ := c.cluster.State().Deployment(out.ID)
-	out.Notes = slices.Concat(notes, warnOfUntriedSteps(d))
-	return out, err
+	return wanted, nil
 }
 
-// warnOfUntriedSteps names the programs that stop being steps if they take long.
-func warnOfUntriedSteps(d spec.Deployment) (notes []string) {
-	for _, item := range d.Items {
-		if item.Role == spec.RoleUntriedStep && item.Want != nil && item.Want.Placement.Total != 1 {
-			notes = append(notes, item.App+" runs on every server, and counts as an ordinary app if it has not ended after a minute: "+
-				"later apps then start. For a migration, set total: 1")
+// warnOfSeparateFolders names the shared paths that apps of one project have in different folders.
+func warnOfSeparateFolders(apps []spec.App) (notes []string) {
+	first := make(map[string]spec.App)
+	for _, app := range apps {
+		for _, path := range app.Bundle.SharedPaths {
+			if other, shared := first[path]; !shared {
+				first[path] = app
+			} else if other.Bundle.Project != app.Bundle.Project {
+				notes = append(notes, fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and shared/%s",
+					other.Name, app.Name, path, other.Bundle.Project, app.Bundle.Project))
+			}
 		}
 	}
 	return notes
@@ -110,35 +136,6 @@ func (c *apps) reportsForDeployment(ctx context.Context, apps []spec.App) (map[s
 	return all, nil
 }
 
-// projectOf returns the project of a request, and warnings about it.
-func projectOf(in api.DeployRequest, state *spec.Cluster, all map[string]api.LocalStatus) (project string, notes []string) {
-	if in.Project == "" {
-		return "", nil
-	}
-	owner := make(map[string]spec.App) // of each shared path
-	for _, app := range in.Apps {
-		old := state.Apps.Named(app.Name)
-		project = cmp.Or(project, old.ProjectName())
-		for _, path := range app.Bundle.SharedPaths {
-			if other, shared := owner[path]; !shared && !old.Bundle.IsZero() {
-				owner[path] = old
-			} else if !old.Bundle.IsZero() && other.Bundle.Project != old.Bundle.Project {
-				notes = append(notes,
-					fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and shared/%s",
-						other.Name, old.Name, path, other.Bundle.Project, old.Bundle.Project))
-			}
-		}
-	}
-	for _, app := range in.Apps { // a deleted project finds its shared files again
-		for _, l := range all {
-			if slices.Contains(l.SharedFolders, app.Name) && len(state.AppsOf(app.Name)) == 0 {
-				project = cmp.Or(project, app.Name)
-			}
-		}
-	}
-	return cmp.Or(project, in.Project), notes
-}
-
 // propose commits the deployment of a request, unless nothing would change or the same one is open already.
 func (c *apps) propose(ctx context.Context, r deployment.Request, state *spec.Cluster, all map[string]api.LocalStatus) (
 	api.Deployment, error,
@@ -158,6 +155,9 @@ func (c *apps) propose(ctx context.Context, r deployment.Request, state *spec.Cl
 		return api.Deployment{Project: d.Project, State: string(spec.Done)}, nil
 	}
 	if err := checkVersions(ctx, r, d, state); err != nil {
+		return api.Deployment{}, err
+	}
+	if err := c.checkStageSecrets(d, state); err != nil && !r.AllowProductionSecrets {
 		return api.Deployment{}, err
 	}
 	id, err := c.cluster.Propose(ctx, fsm.Command{Deploy: &fsm.Deploy{Deployment: d}})
@@ -220,6 +220,10 @@ func stillDeploying(d spec.Deployment) error {
 	if d.Hold > 0 {
 		return api.Errorf(api.CodeConflict, fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", word, word),
 			"release %d of %s is a canary, and waits to be promoted", item.Release, item.App)
+	}
+	if item.Role.Runs() && item.State == spec.Running {
+		return api.Errorf(api.CodeConflict, "wait for it, or end it and take that deploy back: meshnode stop "+api.Word(item.App),
+			"release %d of %s is still being rolled out: its run has not ended", item.Release, item.App)
 	}
 	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+word,
 		"release %d of %s is still being rolled out", item.Release, item.App)

@@ -82,7 +82,7 @@ func TestDeploymentNotes(t *testing.T) {
 func TestDeletedProjectFindsItsSharedFiles(t *testing.T) {
 	all := map[string]api.LocalStatus{"a": {SharedFolders: []string{"web"}}}
 	for _, c := range []struct{ project, app, want string }{{"", "web", ""}, {"shop", "web", "web"}, {"shop", "api", "shop"}} {
-		got, _ := projectOf(api.DeployRequest{Project: c.project, Apps: []spec.App{{Name: c.app}}}, &spec.Cluster{}, all)
+		got := guessProject(api.DeployRequest{Project: c.project, Apps: []spec.App{{Name: c.app}}}, &spec.Cluster{}, all)
 		equal(t, "project", got, c.want)
 	}
 }

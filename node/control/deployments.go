@@ -1,8 +1,10 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -44,6 +46,13 @@ func (c *apps) shownDeployment(ctx context.Context, d spec.Deployment) api.Deplo
 			progress := c.all.progressIn(state, all, item.App, item.Release)
 			if out.Apps[i].Live = &progress; !progress.Held {
 				out.State = string(spec.Running)
+			}
+			if step := state.Apps.Named(item.App); item.Role.Runs() {
+				for _, node := range slices.Sorted(maps.Keys(all)) {
+					if step.StepIsDue(node) && all[node].Progress[item.App].Want > 0 {
+						out.Apps[i].WaitsFor = cmp.Or(out.Apps[i].WaitsFor, deployment.FindFormerRun(step, all[node]))
+					}
+				}
 			}
 		}
 	}
@@ -131,6 +140,10 @@ func (c *apps) rollbackProject(ctx context.Context, req api.Request, in api.Proj
 	if deployment.KeepsFiles(wanted, state) {
 		notes = append(notes, "this undoes a change of settings, and the files stay; for the files before: meshnode rollback -force "+
 			api.Word(name))
+	}
+	if slices.ContainsFunc(wanted, func(w deployment.Wanted) bool { return w.Switches }) {
+		data := api.CurrentData(state.Data, c.all.gather(ctx, api.DataScope()), c.cluster.PermanentNames())
+		notes = append(notes, deployment.WarnOfLeftFiles(wanted, state, data)...)
 	}
 	checked := make(map[string]bool)
 	for _, w := range wanted {

@@ -61,8 +61,11 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 			out.SharedFolders = append(out.SharedFolders, name)
 		}
 	}
-	if !scope.Limited && !scope.Brief {
+	if !scope.Limited && !scope.Brief || scope.Data {
 		out.Member.SharedFolders = sharedFolders()
+	}
+	if scope.Data {
+		out.Data = c.o.Workers.Files.WrittenPaths()
 	}
 	out.Addresses = c.o.Addresses()
 	if !scope.Brief {

@@ -25,7 +25,8 @@ type rescue struct {
 
 func (c *rescue) routes() []api.Route {
 	return []api.Route{api.OpSnapshot.By(c.snapshot), api.OpRecover.By(c.recover), api.OpRecovered.By(c.recovered),
-		api.OpBackup.By(c.backup), api.OpRestoreShared.By(c.restoreShared), api.OpRestoreRecords.By(c.restoreRecords)}
+		api.OpBackup.By(c.backup), api.OpRestoreShared.By(c.restoreShared), api.OpRestoreRecords.By(c.restoreRecords),
+		api.OpReseal.By(c.reseal)}
 }
 
 // snapshot returns the whole configuration, in a form that older versions read.

@@ -60,9 +60,16 @@ func (c *overview) status(ctx context.Context, _ api.Request, _ api.None) (api.S
 	return c.seen(c.gather(ctx, api.Scope{})), nil
 }
 
-// configured returns apps as this server's configuration has them.
+// configured returns apps as this server's configuration has them. For a single name it adds all apps that answer to it.
 func (c *overview) configured(_ context.Context, _ api.Request, scope api.Scope) (api.Apps, error) {
-	return maps.Collect(scope.In(c.cluster.State())), nil
+	state := c.cluster.State()
+	apps := maps.Collect(scope.In(state))
+	for app := range state.Apps.Shared() {
+		if len(scope.Apps) == 1 && spec.AnswersTo(app.ProjectName(), app.Name, scope.Apps[0]) {
+			apps[app.Name] = *app
+		}
+	}
+	return apps, nil
 }
 
 // seen is the whole cluster as this node sees it, with what its members say.
@@ -169,6 +176,7 @@ func (c *overview) appStatus(name string, all map[string]api.LocalStatus, worker
 	app := c.cluster.State().Apps.Named(name)
 	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped, Environment: app.Process.Environment, Listen: app.Addresses(), Rollout: rolloutOf(app, all)}
 	s.Membership = api.Membership{Project: app.ProjectName(), URLs: c.cluster.State().URLs(app), Step: string(app.Step.State)}
+	s.Main = c.cluster.State().Sources[s.Project].MainApp == name
 	s.Requests = monitor.Summarize(all, name)
 	for _, l := range all {
 		p := l.Progress[name]

@@ -36,6 +36,8 @@ const (
 	kindDeploy   byte = 17 // from version 9 on
 	kindProceed  byte = 18 // from version 9 on
 	kindClaim    byte = 19 // from version 9 on
+	kindIdentify byte = 20 // from version 13 on
+	kindHold     byte = 21 // from version 13 on
 )
 
 // version is the newest version of a frame. It must grow with every new field, because an older
@@ -43,14 +45,15 @@ const (
 // version 2 added to version 1 (rollouts, history) is absent there, and an absent field means what it meant before. A frame is written as
 // the lowest version from 2 on that has all that is in it, so that servers of a release before understand it until somebody uses what is new.
 const (
-	version       byte = 12
-	ninthVersion  byte = 9
-	sixthVersion  byte = 6
-	fifthVersion  byte = 5
-	fourthVersion byte = 4
-	thirdVersion  byte = 3
-	plainVersion  byte = 2
-	oldestVersion byte = 1
+	version        byte = 13
+	sourcesVersion byte = 13
+	ninthVersion   byte = 9
+	sixthVersion   byte = 6
+	fifthVersion   byte = 5
+	fourthVersion  byte = 4
+	thirdVersion   byte = 3
+	plainVersion   byte = 2
+	oldestVersion  byte = 1
 )
 
 // versionOf is the lowest version that has all fields of the content.
@@ -90,6 +93,8 @@ func versionOf(content any) byte {
 		return versionOfDeployment(c.Deployment)
 	case *Proceed, *Claim:
 		return ninthVersion
+	case *Identify, *Hold:
+		return sourcesVersion
 	case *spec.Cluster:
 		return versionOfState(c)
 	}
@@ -101,6 +106,9 @@ func versionOfApp(app spec.App) byte { return byte(MinVersion(app)) }
 func versionOfDeployment(d spec.Deployment) byte {
 	v := ninthVersion
 	for _, item := range d.Items {
+		if item.Switches {
+			v = max(v, sourcesVersion)
+		}
 		for _, app := range []*spec.App{item.Want, item.Before} {
 			if app != nil {
 				v = max(v, versionOfApp(*app))
@@ -113,6 +121,8 @@ func versionOfDeployment(d spec.Deployment) byte {
 func versionOfState(c *spec.Cluster) byte {
 	v := plainVersion
 	switch {
+	case len(c.Sources)+len(c.Data) > 0: // a project with Undo.Switches has a source
+		v = sourcesVersion
 	case len(c.Projects)+len(c.Deployments) > 0:
 		v = ninthVersion
 	case len(c.Secrets) > 0:
@@ -141,6 +151,8 @@ func versionOfState(c *spec.Cluster) byte {
 const (
 	// Version is the newest that this release reads.
 	Version = int(version)
+	// VersionOfSources has the sources of projects, and the places of their data.
+	VersionOfSources = int(sourcesVersion)
 	// VersionOfDeployments has projects, deployments, steps and the size of waves.
 	VersionOfDeployments = int(ninthVersion)
 	// VersionOfSites has all but what is deployed: sites, places and secrets of the cluster.
@@ -204,6 +216,10 @@ func Decode(b []byte) (Command, error) {
 		c.Proceed, err = decodeBody[Proceed](body)
 	case kindClaim:
 		c.Claim, err = decodeBody[Claim](body)
+	case kindIdentify:
+		c.Identify, err = decodeBody[Identify](body)
+	case kindHold:
+		c.Hold, err = decodeBody[Hold](body)
 	default:
 		return Command{}, fmt.Errorf("command of kind %d: %w", kind, ErrUnsupported)
 	}

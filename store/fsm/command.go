@@ -50,6 +50,10 @@ type Command struct {
 	Proceed *Proceed
 	// Claim lets a server run a step.
 	Claim *Claim
+	// Identify records the source of a project.
+	Identify *Identify
+	// Hold records where written files are.
+	Hold *Hold
 }
 
 // Found gives the cluster its identity. Repeating it is harmless; another identity is an ErrConflict.
@@ -152,6 +156,7 @@ func (c Command) content() (kind byte, field any, err error) {
 		kindFound: c.Found, kindPut: c.Put, kindDelete: c.Delete, kindLearn: c.Learn, kindAdvance: c.Advance, kindRefuse: c.Refuse,
 		kindSet: c.Set, kindLose: c.Lose, kindTrust: c.Trust, kindToken: c.Token, kindReseal: c.Reseal, kindOperator: c.Operator,
 		kindPlace: c.Place, kindRan: c.Ran, kindSecret: c.Secret, kindDeploy: c.Deploy, kindProceed: c.Proceed, kindClaim: c.Claim,
+		kindIdentify: c.Identify, kindHold: c.Hold,
 	} {
 		if !reflect.ValueOf(f).IsNil() {
 			kind, field, set = k, f, set+1

@@ -173,10 +173,10 @@ func undoOf(d spec.Deployment) (undo []spec.Undo) {
 		if item.State != spec.Done && item.State != spec.Failed {
 			continue
 		}
-		if !item.MakesRelease() && !(d.Rollback && item.Want.Stopped) {
+		if !item.MakesRelease() && !item.Switches && !(d.Rollback && item.Want.Stopped) {
 			continue
 		}
-		one := spec.Undo{App: item.App, Bundle: item.Want.Bundle.Name}
+		one := spec.Undo{App: item.App, Bundle: item.Want.Bundle.Name, Switches: item.Switches}
 		if item.Before != nil && !(d.Rollback && item.Before.Stopped) {
 			one.Release = item.Before.Release
 		}

@@ -120,6 +120,10 @@ func change(next *spec.Cluster, c Command) (*spec.App, error) {
 		return nil, proceed(next, c.Proceed)
 	case c.Claim != nil:
 		return claim(next, c.Claim)
+	case c.Identify != nil:
+		return nil, identify(next, c.Identify)
+	case c.Hold != nil:
+		return nil, hold(next, c.Hold)
 	default:
 		return refuse(next, c.Refuse)
 	}

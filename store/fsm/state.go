@@ -11,7 +11,7 @@ import (
 // MaxStateBytes is the largest encoded state, in bytes: MaxApps apps with their history, the secrets, the deployments,
 // and room for what is around them.
 const MaxStateBytes = spec.MaxApps*(spec.MaxAppBytes+spec.MaxHistoryBytes+4<<10) + spec.MaxSecretsBytes +
-	spec.MaxSecrets*(spec.MaxSecretName+128) + 1<<20 +
+	spec.MaxSecrets*(spec.MaxSecretName+128) + 1<<20 + spec.MaxSources*spec.MaxAppBytes +
 	spec.MaxApps*spec.MaxAppBytes + (spec.MaxOpenDeployments+spec.MaxEndedDeployments)*2*MaxCommandBytes
 
 // EncodeState returns the bytes of c for a snapshot: the same state gives the same bytes. It fails with ErrTooLarge.

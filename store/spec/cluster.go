@@ -40,6 +40,10 @@ type Cluster struct {
 	Projects map[string]Project `json:"projects,omitempty"`
 	// Deployments holds the open deployments and the last finished ones.
 	Deployments []Deployment `json:"deployments,omitempty"`
+	// Sources holds what each project is recognized by, by its name, at most MaxSources.
+	Sources map[string]Source `json:"sources,omitempty"`
+	// Data says which servers hold files that apps have written.
+	Data DataMap `json:"data,omitempty"`
 
 	recent []commit // recent are the last commands that led here, at most maxRecent; none in a state that was decoded.
 }
@@ -64,7 +68,10 @@ func (c *Cluster) Hash() string {
 
 		Projects    map[string]Project `json:"projects,omitempty"`
 		Deployments []Deployment       `json:"deployments,omitempty"`
-	}{c.ID, c.Apps, c.History, c.Settings, c.Lost, c.Trusted, c.Tokens, c.Operators, c.Secrets, c.Projects, c.Deployments}
+		Sources     map[string]Source  `json:"sources,omitempty"`
+		Data        DataMap            `json:"data,omitempty"`
+	}{c.ID, c.Apps, c.History, c.Settings, c.Lost, c.Trusted, c.Tokens, c.Operators, c.Secrets, c.Projects, c.Deployments,
+		c.Sources, c.Data}
 	// Strings, numbers and maps of them always marshal, and encoding/json sorts the keys; only a NaN could fail here,
 	// and Validate and the decoder both refuse that.
 	text, err := json.Marshal(content)

@@ -87,6 +87,8 @@ type Item struct {
 	Exclusive bool `json:"exclusive,omitempty"`
 	// Renew asks for a new release although no process setting has changed.
 	Renew bool `json:"renew,omitempty"`
+	// Switches is true if the app only stops or starts, for another one that replaces it. A rollback undoes that.
+	Switches bool `json:"switches,omitempty"`
 	// Canary is true if the app's rollout is held. Deferred is true if the app waits for the promotion.
 	Canary   bool `json:"canary,omitempty"`
 	Deferred bool `json:"deferred,omitempty"`
@@ -180,6 +182,7 @@ func (c *Cluster) Settled() *Cluster { return c.settled(func(app App) App { retu
 
 func (c *Cluster) settled(strip func(App) App) *Cluster {
 	out, apps := *c, make(map[string]App, c.Apps.Len())
+	out.Sources, out.Data = nil, nil // older commands could not read the snapshot; its summary has the sources
 	out.Projects, out.Deployments, out.History = nil, nil, make(map[string][]Past, len(c.History))
 	for name, app := range c.Apps.All() {
 		if d, open := c.Deploying(name); open && d.Atomic() {

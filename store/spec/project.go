@@ -27,6 +27,8 @@ type Undo struct {
 	Release uint64 `json:"release,omitempty"`
 	// Bundle names the files that the deployment gave the app.
 	Bundle string `json:"bundle,omitempty"`
+	// Switches is as in Item: the app starts again, or stops if Release is 0.
+	Switches bool `json:"switches,omitempty"`
 }
 
 // ProjectName is the project of a deployed app, and empty for an app that runs in place. An app that no deployment has changed yet
@@ -48,8 +50,16 @@ func (c *Cluster) AppsOf(project string) (apps []App) {
 const stagePrefix = "stage="
 
 // IsStaged reports whether an app is a copy that was deployed to a stage.
-func (a App) IsStaged() bool {
-	return slices.ContainsFunc(a.Process.Typed, func(word string) bool { return strings.HasPrefix(word, stagePrefix) })
+func (a App) IsStaged() bool { return a.Stage() != "" }
+
+// Stage returns the stage to which an app was deployed; empty for none.
+func (a App) Stage() string {
+	for _, word := range a.Process.Typed {
+		if stage, ok := strings.CutPrefix(word, stagePrefix); ok {
+			return stage
+		}
+	}
+	return ""
 }
 
 // InStage returns the app marked as a copy for a stage, unless that is empty.

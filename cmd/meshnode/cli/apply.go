@@ -38,8 +38,13 @@ func applyVerb() verb {
 }
 
 // renew is the whole of a verb that replaces workers: those of apps by name, or those of an app file, after making the apps what it says.
-func renew(fs *flag.FlagSet, order spec.Order, v appVerb) action {
+func renew(fs *flag.FlagSet, order spec.Order) action {
+	v := appVerb{sparesSteps: true}
 	f, file := declareStarting(fs), declareFile(fs, "env")
+	allow := declareProductionSecrets(fs)
+	v.Send = func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: order, AllowProductionSecrets: *allow}, name)
+	}
 	fs.Bool("update-env", false, "PM2's; an app file's variables hold without it")
 	return withPM2(fs, func(ctx context.Context, c *console, in input) error {
 		args := append(in.args, in.after...)
@@ -87,7 +92,7 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 	for _, app := range f.apps {
 		guardSecrets(c, have[app.Name], app)
 	}
-	return makePlan(ctx, client, have, f.apps, o)
+	return makePlan(ctx, c, client, planInput{have, f.apps}, o)
 }
 
 // showAndApply prints what changes, and carries it out. remedy says what to do with an app that has not changed.

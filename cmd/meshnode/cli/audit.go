@@ -56,7 +56,7 @@ func auditVerb() verb {
 // empty for all others: the node sees their refusals itself.
 func changeName(verb string, in input) string {
 	switch verb {
-	case "start", "deploy", "serve", "apply", "reload", "restart", "scale", "stop", "delete", "rollback", "promote", "change",
+	case "start", "deploy", "serve", "apply", "reload", "restart", "scale", "stop", "delete", "rollback", "promote", "change", "split",
 		"flush", "reloadLogs", "reset", "signal":
 		return verb
 	case "snapshot":

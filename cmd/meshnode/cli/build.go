@@ -91,11 +91,11 @@ func (f *deployFlags) carryOut(ctx context.Context, c *console, p *project.Proje
 
 // completeRelease has a server build if it must, and gives the apps the Node.js that their files then have.
 func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *api.Client, p *project.Project,
-	req api.DeployRequest) (err error) {
+	apps []spec.App) (err error) {
 	switch {
 	case p.OnServer && f.dryRun: // as it was the last time
-		for i, app := range req.Apps { // these are the sources, and those the result
-			if old, to := p.Have[app.Name].Bundle, &req.Apps[i].Bundle; !old.IsZero() {
+		for i, app := range apps { // these are the sources, and those the result
+			if old, to := p.Have[app.Name].Bundle, &apps[i].Bundle; !old.IsZero() {
 				to.Name, to.Files, to.Bytes = old.Name, old.Files, old.Bytes
 			}
 		}
@@ -105,12 +105,12 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 			}
 		}
 	case p.OnServer:
-		if p.Nodes, err = f.server.run(ctx, c, client, req); err != nil {
+		if p.Nodes, err = f.server.run(ctx, c, client, apps, p.Have); err != nil {
 			return err
 		}
 	}
-	for i, app := range req.Apps {
-		req.Apps[i] = p.UseOwnNode(app)
+	for i, app := range apps {
+		apps[i] = p.UseOwnNode(app)
 	}
 	return nil
 }

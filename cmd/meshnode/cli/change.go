@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
+	"meshnode/store/spec"
 )
 
 // allApps stands for every app where a verb takes the name of one.
@@ -28,6 +30,7 @@ type changeFlags struct {
 	wait        time.Duration
 	settle      time.Duration
 	settleGiven bool
+	leaveFiles  bool
 	parallel    int // parallel is how many apps of a file change at a time.
 }
 
@@ -58,31 +61,34 @@ func declareStarting(fs *flag.FlagSet) *changeFlags {
 	return f
 }
 
+func (f *changeFlags) declareLeaveFiles(fs *flag.FlagSet) {
+	fs.BoolVar(&f.leaveFiles, "leave-files", false, "let an app start away from the files that it has written")
+}
+
 // appVerb is a verb that changes each app that its arguments name.
 type appVerb struct {
 	rollout.Operation
 	wording
-	sparesSteps bool // a step is changed only if it is named itself
+	sparesSteps  bool // a step is changed only if it is named itself
+	takesProject bool // the name of a project is passed on as it is
+	// prepare is called with the apps before any of them changes; it may be nil.
+	prepare func(ctx context.Context, c *console, client *api.Client, apps []string) error
 }
 
 // changeNamed is the whole of a verb that changes the apps its arguments name. Of an app file, its apps are meant.
 func changeNamed(f *changeFlags, file *fileFlags, v appVerb) action {
 	return func(ctx context.Context, c *console, in input) error {
-		args, err := file.named(ctx, c, append(in.args, in.after...))
-		if err != nil {
-			return err
+		args := append(in.args, in.after...)
+		if given := file.given(); given != "" && !slices.ContainsFunc(args, isFile) {
+			return usagef("%s needs an app file, like ecosystem.config.js", given)
 		}
 		return f.with(c, func(client *api.Client) error {
-			apps, err := names(ctx, client, args)
+			apps, err := v.findApps(ctx, c, client, file, args)
+			if err == nil && v.prepare != nil {
+				err = v.prepare(ctx, c, client, apps)
+			}
 			if err != nil {
 				return err
-			}
-			if len(apps) > 1 && v.sparesSteps {
-				known, err := client.Apps(ctx, apps)
-				if err != nil {
-					return err
-				}
-				apps = slices.DeleteFunc(apps, func(name string) bool { return !known[name].Step.IsZero() && !slices.Contains(args, name) })
 			}
 			if len(apps) == 0 {
 				c.say("there are no apps")
@@ -92,6 +98,36 @@ func changeNamed(f *changeFlags, file *fileFlags, v appVerb) action {
 			return f.finish(ctx, c, r)
 		})
 	}
+}
+
+// findApps returns the apps that the arguments mean.
+func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, file *fileFlags, args []string) ([]string, error) {
+	var words []string
+	for _, arg := range args {
+		if !isFile(arg) {
+			words = append(words, arg)
+			continue
+		}
+		some, err := file.resolveFile(ctx, c, client, arg)
+		if err != nil {
+			return nil, err
+		}
+		words = append(words, some...)
+	}
+	apps, err := names(ctx, client, words)
+	if errors.As(err, new(*ambiguousError)) && v.takesProject && len(words) == 1 {
+		if status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}); len(appsOfProject(status, words[0])) > 0 {
+			return words, nil
+		}
+	}
+	if err != nil || len(apps) < 2 || !v.sparesSteps {
+		return apps, err
+	}
+	known, err := client.Apps(ctx, apps)
+	return slices.DeleteFunc(apps, func(name string) bool {
+		isNamed := func(word string) bool { return spec.AnswersTo(known[name].ProjectName(), name, word) }
+		return !known[name].Step.IsZero() && !slices.ContainsFunc(words, isNamed)
+	}), err
 }
 
 // timeFlag is a time limit as Go has it.

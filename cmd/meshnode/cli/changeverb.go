@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"slices"
@@ -24,6 +25,7 @@ func changeVerb() verb {
 			"meshnode change shop -only mailer -on-node web-4"},
 		declare: func(fs *flag.FlagSet) action {
 			f, flags := declareStarting(fs), appfile.NewOverrideFlags(fs)
+			f.declareLeaveFiles(fs)
 			only := fs.String("only", "", "`apps` only these apps of the project, like api,mailer")
 			return func(ctx context.Context, c *console, in input) error {
 				if len(in.args) != 1 || in.after != nil || flags.Empty() {
@@ -52,10 +54,19 @@ func projectApps(ctx context.Context, client *api.Client, word, only string) ([]
 		if names, err = matching(status.Apps, word); err != nil {
 			return nil, err
 		}
+		if main := appsOfProject(status, projectOfMainApp(status, word)); len(main) > 0 {
+			names = main
+		}
 	}
-	if chosen := strings.FieldsFunc(only, func(r rune) bool { return r == ',' }); len(chosen) > 0 {
-		if i := slices.IndexFunc(chosen, func(name string) bool { return !slices.Contains(names, name) }); i >= 0 {
-			return nil, usagef("-only: %s has no app %q; it has %s", word, chosen[i], strings.Join(names, ", "))
+	if only != "" {
+		candidates := slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return !slices.Contains(names, a.App) })
+		var chosen []string
+		for name := range strings.FieldsFuncSeq(only, func(r rune) bool { return r == ',' }) {
+			found, err := findByName(candidates, name)
+			if err != nil || found == "" {
+				return nil, cmp.Or(err, usagef("-only: %s has no app %q; it has %s", word, name, strings.Join(names, ", ")))
+			}
+			chosen = append(chosen, found)
 		}
 		names = chosen
 	}
@@ -69,6 +80,14 @@ func projectApps(ctx context.Context, client *api.Client, word, only string) ([]
 	}
 	slices.SortFunc(apps, func(a, b spec.App) int { return int(a.Created) - int(b.Created) })
 	return slices.CompactFunc(apps, isSameName), nil
+}
+
+// projectOfMainApp returns the project for which the name of an app stands; empty if it stands for none.
+func projectOfMainApp(status api.Status, word string) string {
+	if i := slices.IndexFunc(status.Apps, func(a api.AppStatus) bool { return a.App == word && a.Main }); i >= 0 {
+		return status.Apps[i].Project
+	}
+	return ""
 }
 
 func appsOfProject(status api.Status, project string) (names []string) {
@@ -89,7 +108,8 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 			return usagef("-%s is for one app; choose one of %s with -only", name, strings.Join(spec.NamesOf(apps), ", "))
 		}
 	}
-	o, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit}, api.Apps{}
+	o, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit,
+		LeaveFiles: f.leaveFiles || flags.Says("on-node")}, api.Apps{}
 	var wanted []spec.App
 	for _, old := range apps {
 		app, err := flags.Override(old, c.environ, false)
@@ -100,17 +120,12 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 		if old.Step.IsZero() || flags.Says("pinned") { // a step runs where the app with the files does
 			c.pinToSharedFiles(&app, flags.Says("pinned") || old.Placement.Total == 1)
 		}
-		for node := range old.Placed {
-			if old.Placement.Pinned && len(app.Placement.Nodes) > 0 && !slices.Contains(app.Placement.Nodes, node) {
-				c.say("warning: %s leaves %s, and the files that it keeps there do not move with it", app.Name, node)
-			}
-		}
 		app.Order = app.Order.Lasting()
 		if wanted, before[old.Name] = append(wanted, app), old; old.ProjectName() != o.Project {
 			o.Project = ""
 		}
 	}
-	plan, err := makePlan(ctx, client, before, wanted, o)
+	plan, err := makePlan(ctx, c, client, planInput{before, wanted}, o)
 	if err != nil {
 		return err
 	}

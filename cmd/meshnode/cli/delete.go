@@ -16,11 +16,13 @@ func deleteVerb() verb {
 		examples: []string{"meshnode delete api"},
 		declare: func(fs *flag.FlagSet) action {
 			return changeNamed(declareChange(fs), declareFile(fs, "env"), appVerb{
-				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-					return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
-				}},
-				wording: wording{done: func(o rollout.Outcome) string { return o.App + ": deleted" }},
+				Operation: rollout.Operation{Send: sendDelete},
+				wording:   wording{done: func(o rollout.Outcome) string { return o.App + ": deleted" }},
 			})
 		},
 	}
+}
+
+func sendDelete(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+	return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
 }

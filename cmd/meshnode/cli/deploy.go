@@ -56,6 +56,12 @@ func deployVerb() verb {
 				return spec.ValidateShared(path)
 			})
 			f.server.declareFlags(fs)
+			f.declareLeaveFiles(fs)
+			f.allowProductionSecrets = declareProductionSecrets(fs)
+			fs.Func("project", "`name` deploy as this project, whatever the folder looks like", func(name string) error {
+				f.project = name
+				return spec.ValidateProject(name)
+			})
 			fs.BoolVar(&f.dryRun, "dry-run", false, "build and compare, show what would change, and send nothing")
 			fs.Func("stage", "`name` deploy a copy beside the project, like staging, with its own apps, hosts and data",
 				func(name string) error {
@@ -69,12 +75,15 @@ func deployVerb() verb {
 
 type deployFlags struct {
 	startFlags
-	build    *string                      // nil = not given
-	canary   struct{ servers, share int } // share is of the connections, in percent
-	shared   []string
-	dryRun   bool
-	server   serverBuild
-	unshared bool // unshared: shared is all there is to be.
+	build                  *string                      // nil = not given
+	canary                 struct{ servers, share int } // share is of the connections, in percent
+	shared                 []string
+	dryRun                 bool
+	project                string // of -project
+	id                     identity
+	allowProductionSecrets *bool
+	server                 serverBuild
+	unshared               bool // unshared: shared is all there is to be.
 }
 
 // canaries reads a number of servers, or a share of the connections.
@@ -100,64 +109,99 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		if err != nil {
 			return err
 		}
+		f.id.announce(c, p.Apps, p.Have)
 		made, err := f.pack(ctx, c, client, &p)
+		if err == nil {
+			err = warnOfApps(ctx, c, client, p.Apps, appOrigin{fromFile: p.File != "", deployed: true})
+		}
 		if err != nil {
 			return err
 		}
-		if err := warnOfApps(ctx, c, client, p.Apps, appOrigin{fromFile: p.File != "", deployed: true}); err != nil {
-			return err
-		}
-		req, stage := api.DeployRequest{Project: p.Name(), Canary: f.canary.servers, Share: f.canary.share}, f.file.cluster.Stage
-		needsNoPin := p.ShareWithSteps()
-		for _, app := range p.Apps {
-			p.WarnOfStandalone(app)
-			old := p.Have[app.Name]
-			made.Project = cmp.Or(old.Bundle.Project, req.Project)
-			now := f.wanted(old, project.InRelease(p.WithPackages(app), p.Root), made)
-			for i, shared := range now.Bundle.SharedPaths {
-				now.Bundle.SharedPaths[i] = path.Join(p.Within, shared)
-			}
-			unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
-			if !needsNoPin[app.Name] {
-				c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
-					slices.Contains(now.Overrides(), spec.PinnedOverride))
-			}
-			sayUnshared(c, old, now)
-			warnOfReplaced(c, old, now)
-			guardSecrets(c, old, now)
-			if req.Apps = append(req.Apps, now.InStage(stage)); stage != "" {
-				warnOfSameValues(ctx, c, client, now, stage)
-			}
-		}
-		if err := p.CheckSharedFiles(req.Apps); err != nil {
+		apps := f.releaseApps(ctx, c, client, &p, made)
+		if err := p.CheckSharedFiles(apps); err != nil {
 			return &usageError{err: err}
 		}
-		if p.File != "" && f.file.only == "" {
-			p.WarnOfLeftApps(ctx, client)
-		}
-		if err := f.completeRelease(ctx, c, client, &p, req); err != nil {
+		if err := f.completeRelease(ctx, c, client, &p, apps); err != nil {
 			return err
 		}
-		plan, err := makePlan(ctx, client, p.Have, req.Apps, rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: req.Project,
-			Canary: req.Canary, Share: req.Share})
+		plan, err := f.planRelease(ctx, c, client, p, apps)
 		if err != nil {
 			return err
 		} else if f.dryRun {
 			return f.showDryRun(c, plan, p.OnServer)
 		}
-		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it runs on these files already; for new processes: meshnode reload"})
+		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it runs on these files already; for new processes: meshnode reload",
+			done: func(o rollout.Outcome) string {
+				if c := plan.Find(o.App); c.Want.Stopped && c.Before.Name != "" && !c.Before.Stopped {
+					return o.App + ": is replaced and stopped; once you need no rollback: meshnode delete " + api.Word(o.App)
+				}
+				return o.Text()
+			}})
 		if err == nil && !f.detach {
-			sayKeptAssets(ctx, c, client, p, req.Apps)
+			sayKeptAssets(ctx, c, client, p, apps)
 		}
 		if err != nil && p.LacksModules() {
 			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'; "+
-				"to have a server install them: -build-on server",
-				p.Root)
+				"to have a server install them: -build-on server", p.Root)
 		}
 		return err
 	})
 }
 
+// releaseApps returns the project's apps as they run on the packed files, and prints the warnings about them.
+func (f *deployFlags) releaseApps(ctx context.Context, c *console, client *api.Client, p *project.Project, made spec.Bundle) (apps []spec.App) {
+	stage, needsNoPin := f.file.cluster.Stage, p.ShareWithSteps()
+	for _, app := range p.Apps {
+		p.WarnOfStandalone(app)
+		old := p.Have[app.Name]
+		made.Project = cmp.Or(old.Bundle.Project, f.id.Project)
+		now := f.wanted(project.InRelease(p.WithPackages(app), p.Root), made).InStage(stage)
+		for i, shared := range now.Bundle.SharedPaths {
+			now.Bundle.SharedPaths[i] = path.Join(p.Within, shared)
+		}
+		unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
+		if !needsNoPin[app.Name] {
+			c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
+				slices.Contains(now.Overrides(), spec.PinnedOverride))
+		}
+		sayUnshared(c, old, now)
+		warnOfReplaced(c, old, now)
+		guardSecrets(c, old, now)
+		if apps = append(apps, now); stage != "" {
+			warnOfSameValues(ctx, c, client, now, f.id.originalOf(app.Name, stage))
+		}
+	}
+	return apps
+}
+
+// planRelease returns the plan of a deploy.
+func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) (rollout.Plan, error) {
+	o := rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: f.id.Project, Canary: f.canary.servers, Share: f.canary.share,
+		LeaveFiles: f.leaveFiles}
+	if f.id.current {
+		o.Source, o.Renamed, o.StopsRenamed = &f.id.Source, f.id.Renamed, f.id.cluster.Recording
+		o.AllowProductionSecrets = *f.allowProductionSecrets
+	}
+	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
+		return rollout.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
+	}
+	left := f.id.Identity
+	if !o.StopsRenamed {
+		left.Renamed = nil
+	}
+	if p.File != "" && f.file.only == "" {
+		for _, name := range project.ListLeftApps(left, f.id.cluster) {
+			c.say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", name, api.Word(name))
+		}
+	}
+	have := api.Apps{}
+	for _, old := range p.Have {
+		have[old.Name] = old
+	}
+	return makePlan(ctx, c, client, planInput{have, apps}, o)
+}
+
+// showDryRun prints what a deploy would change.
 func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) error {
 	if onServer {
 		c.say("a server would install and build; whether that changes any file is not known before, so only settings are compared")
@@ -175,7 +219,7 @@ func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) e
 }
 
 // wanted is an app as it is to run on the files that were packed.
-func (f *deployFlags) wanted(old, app spec.App, made spec.Bundle) spec.App {
+func (f *deployFlags) wanted(app spec.App, made spec.Bundle) spec.App {
 	if f.unshared && len(f.file.keys) == 0 { // a file says which there are
 		app.Bundle.SharedPaths = nil
 	}
@@ -185,7 +229,7 @@ func (f *deployFlags) wanted(old, app spec.App, made spec.Bundle) spec.App {
 		}
 	}
 	made.SharedPaths = app.Bundle.SharedPaths
-	app = rollout.BaseOn(app, old, true)
+	app = app.WithDefaults()
 	if !project.UsesFiles(app) {
 		return app // a new release would reset its connections
 	}
@@ -201,9 +245,7 @@ func (c *console) pinToSharedFiles(app *spec.App, decided bool) {
 	case decided:
 		c.say("warning: %s may move to a server that has none of its shared files (%s); pinned keeps it where they are", app.Name, paths)
 	default:
-		app.Placement.Pinned = true
-		c.say("%s is pinned: it stays on the server where its shared files are (%s), also while that one is away; "+
-			"pinned: false, or -pinned=false, lets it go on without them", app.Name, paths)
+		app.Placement.Pinned = true // the plan says where
 	}
 }
 
@@ -231,50 +273,4 @@ func sayUnshared(c *console, old, app spec.App) {
 			c.say("warning: %s is no shared path of %s any more: the new release has what was deployed there, and what the app has written stays behind; it is back with -shared %s, or in shared_paths", path, app.Name, path)
 		}
 	}
-}
-
-// rememberOwn is remember with the flags that only deploy has: without them data would be out of sight, or an old build be deployed.
-func (f *deployFlags) rememberOwn(ctx context.Context, c *console, client *api.Client, p *project.Project) (err error) {
-	for _, app := range p.Apps {
-		old := p.Have[app.Name]
-		// The first release that could deploy noted neither its flags nor the project's origin.
-		if typed := appfile.UnrecordedFlags(old, app, p.Within); len(typed) > 0 {
-			if d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, app.Name); err != nil || d.From == "" {
-				c.say("%s keeps -%s, which the file does not say; an empty value resets a flag", app.Name, strings.Join(typed, " -"))
-				old.Process.Typed = typed
-				p.Have[app.Name] = old
-			}
-		}
-	}
-	if err := remember(c, p.Apps, p.Have, f.app); err != nil {
-		return err
-	}
-	for i := range p.Apps {
-		app := &p.Apps[i]
-		if *app, err = f.app.Override(*app, c.environ, true); err != nil {
-			return &usageError{err: err}
-		}
-		var typed []string
-		for _, word := range app.Process.Typed {
-			name, value, _ := strings.Cut(word, "=")
-			switch {
-			case name == "shared" && (f.unshared || slices.Contains(f.shared, value)), name == "build" && f.build != nil:
-				continue
-			case name == "shared" && !slices.Contains(app.Bundle.SharedPaths, value):
-				app.Bundle.SharedPaths = append(app.Bundle.SharedPaths, value)
-			case name == "build":
-				app.Bundle.Build = cmp.Or(app.Bundle.Build, value)
-			}
-			typed = append(typed, word)
-		}
-		for _, path := range f.shared {
-			typed = append(typed, "shared="+path)
-		}
-		if build := f.buildOr(""); build != "" {
-			typed = append(typed, "build="+build)
-		}
-		app.Process.Typed = typed
-	}
-	warnOfMissingVariables(c, p.Apps, p.Have)
-	return nil
 }

@@ -46,7 +46,12 @@ func eventsVerb() verb {
 				} else if lines < 0 {
 					q.Lines = api.MaxEvents
 				}
-				return t.with(c, func(client *api.Client) error { return t.showEvents(ctx, c, client, q, *follow) })
+				return t.with(c, func(client *api.Client) (err error) {
+					if q.App, err = oneNamed(ctx, client, q.App); err != nil {
+						return err
+					}
+					return t.showEvents(ctx, c, client, q, *follow)
+				})
 			}
 		},
 	}

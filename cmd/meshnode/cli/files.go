@@ -22,6 +22,9 @@ type fileFlags struct {
 	deploys       bool                // the files travel to the servers, and what runs them need not be here
 	keys          map[string][]string // the keys of each app in the file
 	cluster       appfile.Cluster
+	header        appfile.Header
+	// aliases are the names in the file of the apps that it has in the cluster, by their names there; nil = the same names.
+	aliases map[string]string
 }
 
 // declareFile adds them to fs. env is how the flag for the variables is called; "" where the verb has one of its own.
@@ -51,7 +54,7 @@ func isFile(word string) bool { return appfile.Is(word) }
 // load reads an app file, and shows what it warns of.
 func (f *fileFlags) load(ctx context.Context, c *console, word string) ([]spec.App, error) {
 	o := appfile.Source{Path: word, Stdin: c.in, Dir: c.path(f.dir), Env: f.profile, Environ: c.environ, Output: c.errs, NamesOnly: f.names, Cluster: f.cluster}
-	f.keys = make(map[string][]string)
+	f.keys, o.Header = make(map[string][]string), &f.header
 	o.Keys = func(app string, keys []string) { f.keys[app] = keys }
 	if word != "-" {
 		o.Path = c.path(word)
@@ -86,6 +89,12 @@ func (f *fileFlags) loadFor(ctx context.Context, c *console, client *api.Client,
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
 		return nil, err
+	}
+	if f.aliases != nil {
+		status.Apps = slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return f.aliases[a.App] == "" })
+		for i, a := range status.Apps {
+			status.Apps[i].App = f.aliases[a.App]
+		}
 	}
 	if stage := f.cluster.Stage; stage != "" { // the file's names stand for the apps of the stage
 		status.Apps = slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return !strings.HasSuffix(a.App, "-"+stage) })
@@ -166,75 +175,4 @@ func (c *console) usualFile() string {
 		c.say("warning: %s is read, and not %s; to read another one, name it", found[0], strings.Join(found[1:], ", "))
 	}
 	return found[0]
-}
-
-// named puts the names of a file's apps in the place of the file.
-func (f *fileFlags) named(ctx context.Context, c *console, args []string) ([]string, error) {
-	var out []string
-	files := false
-	for _, arg := range args {
-		if !isFile(arg) {
-			out = append(out, arg)
-			continue
-		}
-		files = true
-		bare := *f
-		bare.names = true
-		apps, err := bare.load(ctx, c, arg)
-		if err != nil {
-			return nil, err
-		}
-		for _, app := range apps {
-			out = append(out, app.Name)
-		}
-	}
-	if given := f.given(); given != "" && !files {
-		return nil, usagef("%s needs an app file, like ecosystem.config.js", given)
-	}
-	return out, nil
-}
-
-// warnOfMissingVariables names what flags have set for all deployed apps of a file, and a new app lacks. It does not inherit that, because
-// a secret is sealed for one app.
-func warnOfMissingVariables(c *console, apps []spec.App, have map[string]spec.App) {
-	counts, deployed := make(map[string]int), 0
-	for _, app := range apps {
-		if _, known := have[app.Name]; !known {
-			continue
-		}
-		deployed++
-		for _, key := range app.Overrides() {
-			if name, isVariable := strings.CutPrefix(key, spec.VariableOverride); isVariable {
-				counts[name]++
-			}
-		}
-	}
-	for _, app := range apps {
-		missing := slices.DeleteFunc(slices.Sorted(maps.Keys(counts)), func(name string) bool {
-			_, plain := app.Env[name]
-			_, secret := app.Process.SecretEnv[name]
-			return plain || secret || counts[name] < deployed
-		})
-		if len(missing) > 0 {
-			c.say("warning: %s is new, and lacks %s, which flags have set for the other apps; give -env or -secret-env again", app.Name,
-				strings.Join(missing, ", "))
-		}
-	}
-}
-
-// remember has the apps of a file go on with the flags that stood beside it before, where it and the flags of now say nothing of them.
-func remember(c *console, apps []spec.App, have map[string]spec.App, now *appfile.Flags) error {
-	for i := range apps {
-		typed := now.Typed(have[apps[i].Name].Process.Typed)
-		if err := appfile.LayTyped(&apps[i], typed); err != nil {
-			return err
-		}
-		apps[i].Process.Typed = typed
-		var hidden []string
-		if apps[i], hidden = appfile.KeepOverrides(apps[i], have[apps[i].Name]); len(hidden) > 0 {
-			c.say("%s keeps what flags have set for %s, and not what the file says; see: meshnode help change", apps[i].Name,
-				strings.Join(hidden, ", "))
-		}
-	}
-	return nil
 }

@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"meshnode/node/api"
+	"meshnode/store/spec"
 )
 
 // names spells out which apps the arguments mean: each is the name of an app, its ID, a namespace, all, or a regular expression between slashes.
@@ -17,12 +20,8 @@ func names(ctx context.Context, client *api.Client, args []string) ([]string, er
 		return nil, usagef("which app? give its name, or all")
 	}
 	if len(args) == 1 { // a plain name needs no list of all apps
-		apps, err := api.Ask(ctx, client, api.OpApps, api.Only(args[0]))
-		if _, found := apps[args[0]]; found {
-			return args, nil
-		}
-		if err != nil && api.CodeOf(err) != api.CodeNotFound { // an older release has no such route
-			return nil, err
+		if found, err := askByName(ctx, client, args[0]); found != "" || err != nil {
+			return []string{found}, err
 		}
 	}
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
@@ -55,8 +54,8 @@ func matching(apps []api.AppStatus, word string) ([]string, error) {
 		}
 		return out
 	}
-	if slices.ContainsFunc(apps, func(a api.AppStatus) bool { return a.App == word }) {
-		return []string{word}, nil
+	if found, err := findByName(apps, word); found != "" || err != nil {
+		return []string{found}, err
 	}
 	if id, err := strconv.ParseUint(word, 10, 64); err == nil && id > 0 {
 		if found := pick(func(a api.AppStatus) bool { return a.ID == id }); found != nil {
@@ -83,10 +82,54 @@ func matching(apps []api.AppStatus, word string) ([]string, error) {
 	return []string{word}, nil
 }
 
-// oneNamed returns the app that a verb for one app is about: its ID stands for its name.
+// ambiguousError says that several projects have an app of a name.
+type ambiguousError struct {
+	word    string
+	choices []string
+}
+
+func (e *ambiguousError) Error() string {
+	return fmt.Sprintf("several projects have an app %s; name one: %s", e.word, strings.Join(e.choices, ", "))
+}
+
+// findByName returns the app that has a name, a short name or a qualified name; empty if there is none.
+func findByName(apps []api.AppStatus, word string) (string, error) {
+	var found, choices []string
+	for _, a := range apps {
+		short := spec.ShortName(a.Project, a.App)
+		if a.App == word && (a.Project == "" || short != word) { // it has no other name to choose
+			return word, nil
+		} else if spec.AnswersTo(a.Project, a.App, word) {
+			found, choices = append(found, a.App), append(choices, api.Word(spec.QualifiedName(a.Project, short)))
+		}
+	}
+	if len(found) > 1 {
+		return "", &ambiguousError{word, slices.Sorted(slices.Values(choices))}
+	}
+	return strings.Join(found, ""), nil
+}
+
+// askByName is findByName without the list of all apps.
+func askByName(ctx context.Context, client *api.Client, word string) (string, error) {
+	apps, err := api.Ask(ctx, client, api.OpApps, api.Only(word))
+	if err != nil && api.CodeOf(err) != api.CodeNotFound { // an older release has no such route
+		return "", err
+	}
+	var candidates []api.AppStatus
+	for name, app := range apps {
+		candidates = append(candidates, api.AppStatus{App: name, Membership: api.Membership{Project: app.ProjectName()}})
+	}
+	return findByName(candidates, word)
+}
+
+// oneNamed returns the app that a verb for one app is about: its ID or its short name stands for its name.
 func oneNamed(ctx context.Context, client *api.Client, word string) (string, error) {
-	if word == "" || strings.Trim(word, "0123456789") != "" {
+	if word == "" {
 		return word, nil
+	}
+	if strings.Trim(word, "0123456789") != "" {
+		found, err := askByName(ctx, client, word)
+		return cmp.Or(found, word), err
 	}
 	found, err := names(ctx, client, []string{word})
 	if err != nil {

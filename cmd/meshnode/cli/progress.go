@@ -56,6 +56,8 @@ func urgentFirstIf(crowded bool, items []api.DeploymentItem) []api.DeploymentIte
 func beginText(item api.DeploymentItem) string {
 	const waiting = "running as a step; later apps wait until it ends"
 	switch {
+	case item.WaitsFor != nil:
+		return "is a step, and has not begun"
 	case item.Step && item.Release == 1:
 		return waiting + " (if it should keep running, remove autorestart: false)"
 	case item.Step:
@@ -83,7 +85,9 @@ func progressText(item api.DeploymentItem, columns int) string {
 		}
 	}
 	where := strings.TrimSuffix(" on "+strings.Join(at, ", "), " on ")
-	if item.Step {
+	if item.WaitsFor != nil {
+		return "waits for its former run on " + item.WaitsFor.Node
+	} else if item.Step {
 		return "running" + where + "; later apps wait for its end"
 	}
 	full := barWidth * min(ready, want) / max(want, 1)

@@ -53,6 +53,7 @@ func (f *deployFlags) find(ctx context.Context, c *console, client *api.Client, 
 	if err != nil {
 		return p, err
 	}
+	p.Data = f.id.cluster.Data
 	p.IncludeWorkspace()
 	return p, cmp.Or(checkRoot(c, p.Root), p.Check())
 }
@@ -69,17 +70,19 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 	read := input{args: []string{p.File}, after: in.after}
 	var trace appfile.Trace
 	ctx = appfile.WithTrace(ctx, &trace)
-	if p.Apps, err = f.load(ctx, c, client, read); err != nil {
-		build, unread := f.buildOf(ctx, c, client, p.File), err
+	var unread error
+	if p.Apps, unread, err = f.loadAsProject(ctx, c, client, read); unread != nil {
+		build := f.buildOf(ctx, c, client, p.File)
 		f.server.unbuilt = true
 		if err := f.buildUnlessOnServer(ctx, c, client, p, build); err != nil { // the scripts may come of it
 			return err
 		} else if build == "" && !p.OnServer {
 			return f.suggestBuild(p, unread)
 		}
-		if p.Apps, err = f.load(ctx, c, client, read); err != nil {
-			return err
-		}
+		p.Apps, unread, err = f.loadAsProject(ctx, c, client, read)
+	}
+	if err = cmp.Or(unread, err); err != nil {
+		return err
 	}
 	p.Secrets = secretfile.EvaluatedSecretFiles(c.path(p.File), trace, c.environ, readRegular)
 	home := filepath.Dir(c.path(p.File))
@@ -93,14 +96,34 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 	if len(in.args) == 0 || p.File == in.args[0] {
 		p.Root = project.CommonFolder(folders)
 	}
-	if err = f.stageApps(ctx, c, client, p.Apps); err == nil {
-		p.Have, err = existing(ctx, client, p.Apps)
-	}
-	if err != nil {
+	if err = f.stageApps(ctx, c, client, p.Apps); err != nil {
 		return err
 	}
-	f.server.recallPlace(ctx, client, slices.Sorted(maps.Keys(p.Have)))
-	return errors.Join(project.RefuseOthers(ctx, client, f.file.guessed(), p.Have, p.Root), f.rememberOwn(ctx, c, client, p))
+	f.useClusterNames(p.Apps)
+	if p.Have, err = existing(ctx, client, p.Apps); err != nil {
+		return err
+	}
+	if f.project == "" && f.file.header.Project == "" {
+		err = project.RefuseOthers(ctx, client, f.file.guessed(), p.Have, p.Root)
+	}
+	err = errors.Join(err, f.addPredecessors(ctx, client, p))
+	f.server.recallPlace(ctx, client, slices.Sorted(slices.Values(spec.NamesOf(slices.Collect(maps.Values(p.Have))))))
+	return errors.Join(err, f.rememberOwn(ctx, c, client, p))
+}
+
+// addPredecessors lets each renamed app go on with what the cluster remembers under its former name.
+func (f *deployFlags) addPredecessors(ctx context.Context, client *api.Client, p *project.Project) error {
+	if len(f.id.Renamed) == 0 || !f.id.current {
+		f.id.Renamed = nil
+		return nil
+	}
+	former, err := client.Apps(ctx, slices.Collect(maps.Values(f.id.Renamed)))
+	for name, before := range f.id.Renamed {
+		if app, exists := former[before]; exists {
+			p.Have[name] = app
+		}
+	}
+	return err
 }
 
 // readRegular reads a file, and no device or pipe that an app file has read from.
@@ -127,11 +150,14 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 			return err
 		}
 	}
+	if err := f.identifyScript(ctx, c, client, name); err != nil {
+		return err
+	}
 	old, from, err := f.former(ctx, c, client, p, name)
 	if err != nil {
 		return err
 	}
-	name, known := appfile.StagedName(name, f.file.cluster.Stage), old.Name != ""
+	name, known := f.id.NameOf(appfile.StagedName(name, f.file.cluster.Stage)), old.Name != ""
 	if known {
 		f.server.recall(old, from.BuildOn)
 	}
@@ -168,7 +194,10 @@ func (f *deployFlags) former(ctx context.Context, c *console, client *api.Client
 	old spec.App, from api.Description, err error,
 ) {
 	stage := f.file.cluster.Stage
-	staged := appfile.StagedName(name, stage)
+	staged := f.id.NameOf(appfile.StagedName(name, stage))
+	if name = f.id.original.NameOf(name); stage == "" {
+		name = staged
+	}
 	if p.Have, err = existing(ctx, client, slices.CompactFunc([]spec.App{{Name: name}, {Name: staged}}, isSameName)); err != nil {
 		return old, from, err
 	}
@@ -182,7 +211,7 @@ func (f *deployFlags) former(ctx context.Context, c *console, client *api.Client
 	if from, err = api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); err != nil {
 		return old, from, err
 	}
-	if f.app.Name() == "" && !from.IsFrom(project.Origin(c.dir)) && !(old.Bundle.IsZero() && project.Related(old.Dir, c.dir)) {
+	if f.app.Name() == "" && f.project == "" && !from.IsFrom(project.Origin(c.dir)) && !(old.Bundle.IsZero() && project.Related(old.Dir, c.dir)) {
 		return old, from, project.NameTaken(old.Name, cmp.Or(from.From, old.Dir), project.Origin(c.dir))
 	}
 	if !known {

@@ -18,6 +18,7 @@ func promoteVerb() verb {
 		examples: []string{"meshnode promote api"},
 		declare: func(fs *flag.FlagSet) action {
 			return changeNamed(declareChange(fs), &fileFlags{}, appVerb{
+				takesProject: true,
 				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 					return api.Ask(ctx, client, api.OpPromote, api.None{}, name)
 				}},

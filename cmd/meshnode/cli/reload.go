@@ -1,12 +1,6 @@
 package cli
 
-import (
-	"context"
-	"flag"
-
-	"meshnode/cmd/meshnode/rollout"
-	"meshnode/node/api"
-)
+import "flag"
 
 func reloadVerb() verb {
 	return verb{
@@ -21,12 +15,7 @@ func reloadVerb() verb {
 		},
 		examples: []string{"meshnode reload api", "meshnode reload all", "meshnode reload ecosystem.config.js -env production"},
 		declare: func(fs *flag.FlagSet) action {
-			return renew(fs, "", appVerb{
-				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-					return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
-				}},
-				sparesSteps: true,
-			})
+			return renew(fs, "")
 		},
 	}
 }

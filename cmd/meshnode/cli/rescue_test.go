@@ -152,7 +152,7 @@ func TestRestoringNamesCertificates(t *testing.T) {
 	from := kept("c1")
 	from.Secrets = map[string]spec.Secret{"tickets": {Text: "sealed:a"}, spec.ImportedPrefix + "a.example.com": {Text: "sealed:b"}, spec.ImportedPrefix + "b.example.com": {Text: "sealed:c"}}
 	have := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
-	if text := recordsText(restoring(have, &from).records); text != "the certificate of a.example.com comes back\n" {
+	if text := recordsText(missingRecords(have, &from)); text != "the certificate of a.example.com comes back\n" {
 		t.Error(text)
 	}
 }

@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"context"
 	"flag"
 
-	"meshnode/cmd/meshnode/rollout"
-	"meshnode/node/api"
 	"meshnode/store/spec"
 )
 
@@ -21,12 +18,7 @@ func restartVerb() verb {
 		},
 		examples: []string{"meshnode restart api"},
 		declare: func(fs *flag.FlagSet) action {
-			return renew(fs, spec.OrderStopFirst, appVerb{
-				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-					return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: spec.OrderStopFirst}, name)
-				}},
-				sparesSteps: true,
-			})
+			return renew(fs, spec.OrderStopFirst)
 		},
 	}
 }

@@ -18,8 +18,8 @@ import (
 )
 
 // restoreShared sends each server's shared folders to its successor. Those of pinned apps come first: where two servers become one, the
-// first copy of a path stays. It returns the servers of the snapshot whose files did not arrive.
-func restoreShared(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) (skipped []string) {
+// first copy of a path stays.
+func (r *restoration) restoreShared(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) {
 	for _, pinned := range []bool{true, false} {
 		for _, node := range to.order {
 			var projects []string
@@ -28,25 +28,47 @@ func restoreShared(ctx context.Context, c *console, client *api.Client, from *sn
 					projects = append(projects, f.Project)
 				}
 			}
-			if len(projects) == 0 || slices.Contains(skipped, node) || ctx.Err() != nil {
+			if len(projects) == 0 || slices.Contains(r.skipped, node) || ctx.Err() != nil {
 				continue
 			}
-			kept, err := "", errors.New("it is down")
+			var paths []backup.Path
+			for _, p := range from.paths {
+				if p.node == node && slices.Contains(projects, p.Project) {
+					paths = append(paths, p.Path)
+				}
+			}
+			result, err := backup.Result{}, errors.New("it is down")
 			if to.members[to.of[node]].Status != "failed" {
-				kept, err = sendShared(ctx, client, to.of[node], func(w io.Writer) error { return copyShared(from, node, projects, w) })
+				result, err = sendShared(ctx, client, to.of[node], paths, func(w *backup.Writer) error { return copyShared(from, node, projects, w) })
 			}
 			if err != nil {
 				c.say("meshnode: %s does not get its shared files: %v", to.of[node], err)
-				skipped = append(skipped, node)
+				r.skipped = append(r.skipped, node)
+				for _, p := range paths {
+					r.missing = append(r.missing, fmt.Sprintf("%s on %s", sharedPath{Path: p}, to.of[node]))
+				}
 			}
-			for project := range strings.Lines(kept) {
-				project = strings.TrimSpace(project)
-				c.say("warning: shared/%s on %s has files, which stay as they are; to get those of the snapshot: tar -xf %s %s", project,
-					to.of[node], api.Word(from.Name()), api.Word(backup.SharedName(node, project)))
+			for _, p := range result.Paths {
+				r.notePath(c, sharedPath{Path: p, node: node}, to.of[node], from.Name())
 			}
 		}
 	}
-	return skipped
+}
+
+// notePath records what has become of a shared path on a server.
+func (r *restoration) notePath(c *console, p sharedPath, server, file string) {
+	switch p.State {
+	case backup.Restored:
+		r.arrived = append(r.arrived, sharedPath{Path: p.Path, node: server})
+		c.say("%s: %s on %s", itemRestored, p, server)
+	case backup.Present:
+		c.say("%s on %s has the files of the snapshot already", p, server)
+	case backup.Kept:
+		r.missing = append(r.missing, fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: tar -xf %s %s",
+			p, server, api.Word(file), api.Word(backup.SharedName(p.node, p.Project)+"/"+p.Name)))
+	default:
+		r.skipped, r.missing = append(r.skipped, p.node), append(r.missing, fmt.Sprintf("%s on %s: %s", p, server, p.Why))
+	}
 }
 
 func hasPinnedApp(c *spec.Cluster, f sharedFolder) bool {
@@ -63,37 +85,46 @@ func holdsDataOf(f sharedFolder, app spec.App) bool {
 	return app.Placement.Pinned && app.Placed[f.Node] > 0 && foldername.Of(app.Bundle.Project) == f.Project
 }
 
-// sendShared streams what write makes to a server. It returns the projects whose files stay there, one in each line.
-func sendShared(ctx context.Context, client *api.Client, node string, write func(io.Writer) error) (string, error) {
+// sendShared streams the entries that write adds to a server, and returns what has become of the paths there.
+func sendShared(ctx context.Context, client *api.Client, node string, paths []backup.Path, write func(*backup.Writer) error) (
+	backup.Result, error,
+) {
 	part, writer := io.Pipe()
 	copied := make(chan error, 1)
 	go func() {
-		err := write(writer)
+		w := backup.NewWriter(writer)
+		err := w.Announce(paths)
+		if err == nil {
+			err = write(w)
+		}
+		if err == nil {
+			err = w.Close()
+		}
 		_ = writer.CloseWithError(err) // it never fails
 		copied <- err
 	}()
-	var kept []byte
+	var answer []byte
 	err := client.Transfer(ctx, api.OpRestoreShared, api.Transfer{Parts: []string{node}, Send: part,
-		Read: func(answer io.Reader) (err error) { kept, err = io.ReadAll(answer); return err }})
+		Read: func(from io.Reader) (err error) { answer, err = io.ReadAll(from); return err }})
 	part.Close()
 	if unread := <-copied; err == nil || errors.Is(unread, backup.ErrDamaged) {
 		err = unread
 	}
-	return string(kept), err
+	if err != nil {
+		return backup.Result{}, err
+	}
+	return backup.DecodeResult(answer, paths), nil
 }
 
-// copyShared writes a snapshot of some shared folders of one server.
-func copyShared(from *snapshotFile, node string, projects []string, to io.Writer) error {
-	w := backup.NewWriter(to)
-	if _, err := backup.Read(from.reader(), func(h *tar.Header, body io.Reader) error {
+// copyShared adds some shared folders of one server.
+func copyShared(from *snapshotFile, node string, projects []string, w *backup.Writer) error {
+	_, err := backup.Read(from.reader(), func(h *tar.Header, body io.Reader) error {
 		if server, project, _, ok := backup.SplitShared(h.Name); ok && server == node && slices.Contains(projects, project) {
 			return w.Add(h, body)
 		}
 		return nil
-	}); err != nil {
-		return err
-	}
-	return w.Close()
+	})
+	return err
 }
 
 // restoreReleases sends the chunks of a snapshot to the node.
@@ -143,15 +174,11 @@ func recordsText(r api.RestoredRecords) string {
 	return b.String()
 }
 
-// restoreRecords goes on after a refusal, because the apps may work without them, as under another cluster key. It reports whether all
-// have come back.
-func restoreRecords(ctx context.Context, c *console, client *api.Client, r api.RestoredRecords) (whole bool) {
-	whole = true
+// restoreRecords goes on after a refusal, because the apps may work without them. It returns what has not come back.
+func restoreRecords(ctx context.Context, client *api.Client, r api.RestoredRecords) (missing []string) {
 	send := func(what string, records api.RestoredRecords) {
 		if _, err := api.Ask(ctx, client, api.OpRestoreRecords, records); err != nil {
-			if whole = false; ctx.Err() == nil {
-				c.say("meshnode: cannot restore %s: %v", what, err)
-			}
+			missing = append(missing, fmt.Sprintf("%s: %v", what, err))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Secrets)) { // one may be large
@@ -160,5 +187,8 @@ func restoreRecords(ctx context.Context, c *console, client *api.Client, r api.R
 	if len(r.Operators) > 0 {
 		send("the operators", api.RestoredRecords{Operators: r.Operators})
 	}
-	return whole
+	for _, name := range slices.Sorted(maps.Keys(r.Sources)) {
+		send("the source of "+name, api.RestoredRecords{Sources: map[string]spec.Source{name: r.Sources[name]}})
+	}
+	return missing
 }

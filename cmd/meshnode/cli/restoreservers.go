@@ -181,7 +181,7 @@ func (s successors) text(from *snapshotFile) string {
 		}
 	}
 	for _, f := range from.shared {
-		fmt.Fprintf(&b, "shared/%s on %s: gets %s, %s, unless it has files of these names\n", f.Project, s.of[f.Node],
+		fmt.Fprintf(&b, "shared/%s on %s: gets %s, %s, unless it has data of its own there\n", f.Project, s.of[f.Node],
 			layout.Plural(f.Files, "file"),
 			layout.HumanBytes(uint64(f.Bytes)))
 	}

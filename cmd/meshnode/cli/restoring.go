@@ -25,11 +25,13 @@ type restoration struct {
 	records  api.RestoredRecords
 	saved    map[string]spec.App // as the snapshot has them
 	skipped  []string            // servers of the snapshot whose files did not arrive
+	arrived  []sharedPath        // the shared paths that were restored
+	missing  []string            // all that does not come back
 }
 
 // changing are the names of the apps that change: first those that go, and with them their addresses. New ones come in
 // the order in which they were created, so that a database starts before its clients.
-func (r restoration) changing() (out []string) {
+func (r *restoration) changing() (out []string) {
 	for _, action := range []string{rollout.ActionDelete, rollout.ActionChange, rollout.ActionCreate} {
 		first := len(out)
 		for _, p := range r.apps {
@@ -44,8 +46,7 @@ func (r restoration) changing() (out []string) {
 
 // restoring compares what there is with what a snapshot holds.
 func restoring(have, from *spec.Cluster) restoration {
-	r := restoration{want: make(map[string]spec.App), settings: make(map[string]string), saved: make(map[string]spec.App),
-		records: missingRecords(have, from)}
+	r := restoration{want: make(map[string]spec.App), settings: make(map[string]string), saved: make(map[string]spec.App)}
 	names := maps.Collect(have.Apps.All())
 	maps.Insert(names, from.Apps.All())
 	for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -82,7 +83,7 @@ func restoring(have, from *spec.Cluster) restoration {
 	return r
 }
 
-func (r restoration) text() string {
+func (r *restoration) text() string {
 	var b strings.Builder
 	for _, note := range r.notes {
 		b.WriteString(note + "\n")
@@ -123,69 +124,135 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 		return err
 	}
 	defer from.Close()
-	have, err := presentState(ctx, client)
+	r, servers, err := s.planRestore(ctx, c, client, from)
 	if err != nil {
 		return err
 	}
-	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
-	if err != nil {
-		return err
-	}
-	servers, err := matchServers(have, from, status.Members)
-	if err != nil {
-		return err
-	}
-	want := servers.rename(have, from.state)
-	gaps := servers.followFiles(have, want, from)
-	for _, gap := range from.Missing {
-		gaps = append(gaps, "the snapshot lacks "+gap)
-	}
-	r := restoring(have, want)
-	for _, gap := range gaps {
-		r.notes = append(r.notes, "warning: "+gap)
-	}
-	c.say("%s", strings.TrimSuffix(fromWhere(have, from.state)+r.text()+servers.text(from), "\n"))
-	whole := true
 	switch changes := len(r.changing()) + len(r.settings) + len(r.records.Secrets) + len(r.records.Operators) + len(from.shared); {
 	case changes == 0 && s.json:
 		err = c.printJSON([]rollout.Outcome{})
-	case changes == 0 && len(gaps) == 0:
+	case changes == 0 && len(r.missing) == 0:
 		err = c.print("all is as in the file already")
 	case changes == 0:
 	case !s.yes && !c.confirm("Make it so?"):
 		c.say("meshnode: nothing was changed")
 		return quiet{exitRefused}
 	default:
-		whole = restoreRecords(ctx, c, client, r.records)
-		if r.skipped, err = r.prepare(ctx, c, client, from, servers); err == nil {
-			v := r.change(have, from, servers)
-			runner := s.newRunner(ctx, c, client, v.wording)
-			runner.Each(ctx, r.changing(), v.Operation)
-			err = s.finish(ctx, c, runner)
-		}
+		err = s.carryOut(ctx, c, client, &r, restoreSource{from, servers})
 	}
-	if err == nil && (!whole || len(gaps)+len(r.skipped) > 0) {
+	for _, gap := range r.missing {
+		c.say("%s: %s", itemMissing, gap)
+	}
+	if err == nil && len(r.missing)+len(r.skipped) > 0 {
 		return errors.New("the restore is not complete; the lines above say what is missing")
 	}
 	return err
 }
 
-// prepare brings back what the apps need: settings and files. It returns the servers of the snapshot whose files did not arrive.
-func (r restoration) prepare(ctx context.Context, c *console, client *api.Client, from *snapshotFile, to successors) ([]string, error) {
+// planRestore checks all that can be known beforehand, and prints what would change.
+func (s *snapshotFlags) planRestore(ctx context.Context, c *console, client *api.Client, from *snapshotFile) (
+	r restoration, servers successors, err error,
+) {
+	have, err := presentState(ctx, client)
+	if err != nil {
+		return r, servers, err
+	}
+	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	if err != nil {
+		return r, servers, err
+	}
+	projects, err := api.Ask(ctx, client, api.OpProjects, api.None{})
+	if err == nil || api.IsUnknownRoute(err) {
+		servers, err = matchServers(have, from, status.Members)
+	}
+	if err = cmp.Or(err, checkFolders(from.snapshotContent, projects)); err != nil {
+		return r, servers, err
+	}
+	records := missingRecords(have, from.state)
+	closed, err := s.resealSecrets(ctx, c, client, from.state, records)
+	if err == nil && len(closed) > 0 && !s.partial {
+		err = errClosedSecrets(closed)
+	}
+	if err != nil {
+		return r, servers, err
+	}
+	want := servers.rename(have, from.state)
+	gaps := servers.followFiles(have, want, from)
+	for _, gap := range from.Missing {
+		gaps = append(gaps, "the snapshot lacks "+gap)
+	}
+	r = restoring(have, want)
+	r.records, r.records.Sources = records, missingSources(from.snapshotContent, projects)
+	r.missing = slices.Concat(gaps, r.leaveOutClosed(closed), from.listUnsaved(projects.Data))
+	for _, gap := range r.missing {
+		r.notes = append(r.notes, "warning: "+gap)
+	}
+	var saved []spec.App
+	for _, name := range slices.Sorted(maps.Keys(r.saved)) {
+		app := r.saved[name]
+		app.Placed = servers.restored(app).Placed
+		saved = append(saved, app)
+	}
+	current := rollout.Cluster{Apps: maps.Collect(have.Apps.All()), Servers: status.Members, Data: projects.Data}
+	r.notes = append(r.notes, rollout.WarnOfRestore(current, saved)...)
+	c.say("%s", strings.TrimSuffix(fromWhere(have, from.state)+r.text()+servers.text(from), "\n"))
+	return r, servers, nil
+}
+
+// restoreSource is a snapshot, with the servers that get its parts.
+type restoreSource struct {
+	*snapshotFile
+	servers successors
+}
+
+// carryOut brings back what the apps need, and then the apps.
+func (s *snapshotFlags) carryOut(ctx context.Context, c *console, client *api.Client, r *restoration, from restoreSource) error {
+	r.missing = append(r.missing, restoreRecords(ctx, client, r.records)...)
 	if len(r.settings) > 0 {
 		if _, err := api.Ask(ctx, client, api.OpSet, api.SetRequest{Values: r.settings}); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	skipped := restoreShared(ctx, c, client, from, to)
-	if len(r.changing()) == 0 || ctx.Err() != nil {
-		return skipped, ctx.Err()
+	if r.restoreShared(ctx, c, client, from.snapshotFile, from.servers); ctx.Err() != nil {
+		return ctx.Err()
 	}
-	return skipped, restoreReleases(ctx, client, from)
+	if len(r.changing()) > 0 {
+		if err := restoreReleases(ctx, client, from.snapshotFile); err != nil {
+			return err
+		}
+	}
+	v := r.change(from.snapshotFile, from.servers)
+	runner := s.newRunner(ctx, c, client, v.wording)
+	runner.Each(ctx, r.changing(), v.Operation)
+	runner.Each(ctx, r.listOutdated(), rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
+	}})
+	outcomes, _ := runner.Outcomes() // finish returns that error
+	for _, o := range outcomes {
+		if !o.Succeeded() {
+			r.missing = append(r.missing, "the app "+o.App)
+		}
+	}
+	return s.finish(ctx, c, runner)
+}
+
+// listOutdated names the unchanged apps that were running while their shared files arrived. They may have the former ones open.
+func (r *restoration) listOutdated() (names []string) {
+	for _, c := range r.apps {
+		app := c.Want
+		hasArrived := func(p sharedPath) bool {
+			return p.Project == foldername.Of(app.Bundle.Project) && app.Bundle.Overlaps(p.Name) &&
+				(app.Placement.Total == 0 || c.Before.Placed[p.node] > 0)
+		}
+		if c.Action == rollout.ActionNone && !app.Stopped && !app.Restart.Off && slices.ContainsFunc(r.arrived, hasArrived) {
+			names = append(names, c.App)
+		}
+	}
+	return names
 }
 
 // change makes one app after the other what the snapshot says.
-func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers successors) appVerb {
+func (r *restoration) change(from *snapshotFile, servers successors) appVerb {
 	awaitsFiles := make(map[string]bool)
 	return appVerb{
 		wording: wording{done: func(o rollout.Outcome) string {
@@ -203,11 +270,17 @@ func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers succ
 			if _, wanted := r.want[name]; !wanted {
 				return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
 			}
-			old, known := have.Apps.Lookup(name)
-			if err := r.checkFiles(r.saved[name], known, from, servers); err != nil {
+			old, want := r.apps[slices.IndexFunc(r.apps, func(c rollout.Change) bool { return c.App == name })].Before, r.want[name]
+			if err := r.checkFiles(r.saved[name], old.Name != "", from, servers); err != nil {
 				return api.Change{}, err
 			}
-			request := api.StartRequest{App: r.want[name], Replace: known, Restored: servers.restored(r.saved[name])}
+			if !old.Bundle.IsZero() && !want.Bundle.IsZero() && old.Bundle.Project != want.Bundle.Project { // another project has its name
+				if _, err := sendDelete(ctx, client, name); err != nil {
+					return api.Change{}, err
+				}
+				old, want.Standing = spec.App{}, spec.Standing{}
+			}
+			request := api.StartRequest{App: want, Replace: old.Name != "", Restored: servers.restored(r.saved[name])}
 			changed, err := rollout.Put(ctx, client, old, request)
 			if api.CodeOf(err) == api.CodeInvalid && strings.Contains(err.Error(), `unknown field "restored"`) { // an older node
 				request.Restored = nil
@@ -216,14 +289,16 @@ func (r restoration) change(have *spec.Cluster, from *snapshotFile, servers succ
 			if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(e.Message, name) {
 				err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
 			}
-			awaitsFiles[name] = changed.AwaitsFiles
+			if awaitsFiles[name] = changed.AwaitsFiles; changed.AwaitsFiles && !want.Stopped {
+				r.missing = append(r.missing, "the files of "+name)
+			}
 			return changed, err
 		}},
 	}
 }
 
 // checkFiles holds back an app that would write into shared paths that have not arrived: a later restore never replaces files.
-func (r restoration) checkFiles(app spec.App, known bool, from *snapshotFile, servers successors) error {
+func (r *restoration) checkFiles(app spec.App, known bool, from *snapshotFile, servers successors) error {
 	for _, node := range r.skipped {
 		why := "is pinned to"
 		if !app.Placement.Pinned || app.Placed[node] == 0 {

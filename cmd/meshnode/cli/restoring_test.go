@@ -136,7 +136,7 @@ func TestRestoreKeepsPinnedAppsWithTheirFiles(t *testing.T) {
 		"lost, named": {now: "old", rule: spec.Placement{Nodes: []string{"old"}}, members: servers{left, b}, asked: toB,
 			says: `["old"] -> ["b"]`},
 		"lost, bare": {now: "old", noFiles: true, members: servers{left, b}, code: exitFailed, asked: "start job", says: command + "b"},
-		"moved":      {now: "b", members: servers{left, a, b}, asked: "files to b, start job"},
+		"moved":      {now: "b", members: servers{left, a, b}, asked: "files to b, start job, reload db"},
 		"elsewhere": {now: "b", members: servers{server("old", "alive", ""), b}, code: exitFailed, asked: "files to old, start job",
 			says: command + "old"},
 	} {

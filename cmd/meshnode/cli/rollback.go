@@ -5,6 +5,7 @@ import (
 	"flag"
 	"slices"
 	"strconv"
+	"strings"
 
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -42,9 +43,10 @@ func rollbackVerb() verb {
 					return usagef("name the app: releases are counted for each by itself")
 				}
 				return changeNamed(f, &fileFlags{}, appVerb{
+					takesProject: true,
 					Operation: rollout.Operation{Undoes: true, Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 						if release == 0 {
-							if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{isFile(args[0]), *force}); whole {
+							if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{args[0], *force}); whole {
 								return changed, err
 							}
 						}
@@ -62,7 +64,10 @@ func rollbackVerb() verb {
 }
 
 // projectChoice is what the command line says about a project's rollback.
-type projectChoice struct{ byFile, force bool }
+type projectChoice struct {
+	word  string
+	force bool
+}
 
 // rollBackProject takes back the project of that name, or that of an app in a file. whole is false if a single app is meant.
 func rollBackProject(ctx context.Context, c *console, client *api.Client, name string, how projectChoice) (_ api.Change, whole bool,
@@ -75,14 +80,20 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 	if i := slices.IndexFunc(status.Apps, func(a api.AppStatus) bool { return a.App == name }); i >= 0 {
 		own = status.Apps[i].Project
 	}
-	if how.byFile && own != "" {
+	byFile, app := isFile(how.word), name
+	switch {
+	case len(appsOfProject(status, how.word)) > 0:
+		name = how.word
+	case byFile && own != "" || projectOfMainApp(status, how.word) != "":
 		name = own
+	case how.word != name && strings.Contains(how.word, "/"): // shop/shop is the app, and not its project
+		return api.Change{}, false, nil
 	}
 	apps, open := appsOfProject(status, name),
 		slices.ContainsFunc(status.Deployments, func(d api.Deployment) bool { return d.Project == name })
-	if !open && (len(apps) == 0 || len(apps) == 1 && apps[0] == name && !how.force) {
+	if !open && (len(apps) == 0 || len(apps) == 1 && apps[0] == app && !how.force) {
 		if len(appsOfProject(status, own)) > 1 && len(status.Deployments) == 0 {
-			c.say("only %s goes back; for all apps of its project: meshnode rollback %s", name, api.Word(own))
+			c.say("only %s goes back; for all apps of its project: meshnode rollback %s", app, api.Word(own))
 		}
 		return api.Change{}, false, nil
 	}
@@ -91,13 +102,13 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 		c.say("warning: %s", note)
 	}
 	switch {
-	case api.IsOutdated(err) && !how.byFile:
-		c.say("warning: only the app %s goes back: %v", name, err)
+	case api.IsOutdated(err) && !byFile:
+		c.say("warning: only the app %s goes back: %v", app, err)
 		return api.Change{}, false, nil
 	case err == nil && d.ID == 0:
 		err = rollout.ErrUnchanged
 	}
-	return api.Change{App: name, Deployment: d.ID}, !api.IsOutdated(err), err
+	return api.Change{App: app, Deployment: d.ID}, !api.IsOutdated(err), err
 }
 
 // sayFormer says what a rollback has brought back. Where releases differ by their files alone that is nothing but new processes.

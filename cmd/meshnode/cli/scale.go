@@ -28,6 +28,9 @@ func scaleVerb() verb {
 					return err
 				}
 				return changeNamed(f, &fileFlags{}, appVerb{
+					prepare: func(ctx context.Context, c *console, client *api.Client, apps []string) error {
+						return warnOfFilesLeftByScaling(ctx, c, client, apps, workers)
+					},
 					Operation: rollout.Operation{AnyRelease: true, Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 						return api.Ask(ctx, client, api.OpScale, api.ScaleRequest{Workers: workers}, name)
 					}},
@@ -35,6 +38,28 @@ func scaleVerb() verb {
 			}
 		},
 	}
+}
+
+// warnOfFilesLeftByScaling names the servers that an app with a total leaves, if it has files there.
+func warnOfFilesLeftByScaling(ctx context.Context, c *console, client *api.Client, names []string, workers string) error {
+	n, _ := strconv.Atoi(workers) // max is no total
+	if n == 0 || strings.HasPrefix(workers, "+") {
+		return nil
+	}
+	have, err := client.Apps(ctx, names)
+	var apps []spec.App
+	for _, name := range names {
+		if app := have[name]; app.Placement.Total > 0 && len(app.Bundle.SharedPaths) > 0 {
+			if app.Placement.Total += n; n > 0 {
+				app.Placement.Total = n
+			}
+			apps = append(apps, app)
+		}
+	}
+	if err == nil {
+		_, err = makePlan(ctx, c, client, planInput{have, apps}, rollout.Options{LeaveFiles: true})
+	}
+	return err
 }
 
 // parseScale checks a number of workers and returns its plain form.

@@ -120,8 +120,11 @@ func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *p
 }
 
 // run has the server build the sources that the apps name, and puts the result in their place. It returns bundle.Result.Nodes.
-func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, req api.DeployRequest) (nodes []string, err error) {
-	main := req.Apps[max(slices.Index(spec.NamesOf(req.Apps), req.Project), 0)]
+func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, apps []spec.App, have api.Apps) (
+	nodes []string, err error,
+) {
+	main := apps[slices.Index(spec.NamesOf(apps), project.MainApp(apps))]
+	main.Name = cmp.Or(have[main.Name].Name, main.Name) // a renamed app has its secrets under the former name
 	output := &lineCleaner{to: c.errs}
 	made, err := api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
 		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory}})
@@ -144,8 +147,8 @@ func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, r
 		c.say("warning: %s", note)
 	}
 	c.say("built %s, %s", layout.Plural(made.Files, "file"), layout.HumanBytes(uint64(made.Bytes)))
-	for i := range req.Apps {
-		if to := &req.Apps[i].Bundle; !to.IsZero() {
+	for i := range apps {
+		if to := &apps[i].Bundle; !to.IsZero() {
 			to.Name, to.Files, to.Bytes = made.Name, made.Files, made.Bytes
 		}
 	}

@@ -67,10 +67,10 @@ func TestServerBuildReplacesTheSources(t *testing.T) {
 			return api.BuildResult{Name: "made", Files: 2, Bytes: 2048, Notes: []string{"note"}, Nodes: []string{"n"}}, err
 		}, nil
 	})
-	req := api.DeployRequest{Project: "shop", Apps: []spec.App{{Name: "db"}, {Name: "shop"}}}
+	req := api.DeployRequest{Project: "shop", Apps: []spec.App{{Name: "db", Care: spec.Care{Restart: spec.Restart{Off: true}}}, {Name: "shop"}}}
 	req.Apps[1].Bundle.Name = "sources"
 	b := serverBuild{memory: 5, plan: project.ServerBuild{Installs: []string{"a"}, Builds: []string{"b"}, Ignore: []string{"c"}}}
-	nodes, err := b.run(t.Context(), term.console, pipedClient(t, build), req)
+	nodes, err := b.run(t.Context(), term.console, pipedClient(t, build), req.Apps, nil)
 	if got := req.Apps[1].Bundle; err != nil || len(nodes) != 1 || got.Name != "made" || got.Files != 2 || got.Bytes != 2048 {
 		t.Errorf("got %+v, %v, %v", got, nodes, err)
 	}

@@ -22,16 +22,18 @@ func snapshotVerb() verb {
 			"running releases; - is standard output. Plain variables are readable in it.",
 			"inspect needs no node, and shows no variables. It reads configuration.bin of a data folder too.",
 			"restore makes apps and settings what they are in the file, shows what that changes, and asks.",
-			"Apps that are not in it are deleted; shared files are never replaced. New servers need the",
-			"former cluster key. Servers, and how they are let in, stay.",
+			"Apps that are not in it are deleted; shared files are never replaced. Secrets need the",
+			"cluster key of that time. Servers, and how they are let in, stay.",
 		},
 		examples: []string{"meshnode snapshot save -shared backup.snap", "meshnode snapshot inspect backup.snap",
 			"meshnode snapshot restore backup.snap"},
 		declare: func(fs *flag.FlagSet) action {
 			s := snapshotFlags{changeFlags: declareChange(fs)}
-			fs.BoolVar(&s.force, "force", false, "with save: replace a file that is there")
+			fs.BoolVar(&s.force, "force", false, "with save: replace a file that is there, if the new one is complete")
 			fs.BoolVar(&s.shared, "shared", false, "with save: add what apps have in shared_paths, from all servers")
 			fs.BoolVar(&s.yes, "yes", false, "with restore: do not ask")
+			fs.StringVar(&s.formerKey, "key-file", "", "`file` with restore: the cluster key of the snapshot's time, if it was another")
+			fs.BoolVar(&s.partial, "partial", false, "with restore: leave out what has secrets of another cluster key")
 			return func(ctx context.Context, c *console, in input) error {
 				args := append(in.args, in.after...)
 				if len(args) != 2 {
@@ -57,7 +59,8 @@ func snapshotVerb() verb {
 
 type snapshotFlags struct {
 	*changeFlags
-	force, yes, shared bool
+	force, yes, shared, partial bool
+	formerKey                   string // the file with the key that has sealed a snapshot
 }
 
 // inspected is the result of snapshot inspect -json.

@@ -26,6 +26,7 @@ type snapshotContent struct {
 	state        *spec.Cluster
 	releaseBytes int64
 	shared       []sharedFolder
+	paths        []sharedPath
 }
 
 // sharedFolder is what a snapshot holds of one project's shared paths on one server.
@@ -38,26 +39,33 @@ type sharedFolder struct {
 
 // scanSnapshot reads a snapshot to its end.
 func scanSnapshot(from io.Reader) (s snapshotContent, err error) {
-	var raw []byte
-	s.Summary, err = backup.Read(from, func(h *tar.Header, body io.Reader) (err error) {
-		node, project, _, isShared := backup.SplitShared(h.Name)
-		switch last := len(s.shared) - 1; {
+	var declared []backup.Path
+	var unread error // it counts only if the file is whole
+	s.Summary, err = backup.Read(from, func(h *tar.Header, body io.Reader) error {
+		node, project, rel, isShared := backup.SplitShared(h.Name)
+		switch {
 		case h.Name == backup.Configuration:
-			raw, err = io.ReadAll(io.LimitReader(body, maxSnapshot))
+			raw, err := io.ReadAll(io.LimitReader(body, maxSnapshot))
+			if s.state, unread = fsm.ReadSnapshot(raw); unread == nil {
+				declared = listSharedPaths(s.state)
+			}
+			return err
 		case strings.HasPrefix(h.Name, backup.ChunksPrefix):
 			s.releaseBytes += h.Size
-		case !isShared || h.Typeflag == tar.TypeDir:
-		case last >= 0 && s.shared[last].Node == node && s.shared[last].Project == project:
-			s.shared[last].Files, s.shared[last].Bytes = s.shared[last].Files+1, s.shared[last].Bytes+h.Size
-		default:
-			s.shared = append(s.shared, sharedFolder{Node: node, Project: project, Files: 1, Bytes: h.Size})
+		case isShared && h.Typeflag != tar.TypeDir:
+			if last := len(s.shared) - 1; last < 0 || s.shared[last].Node != node || s.shared[last].Project != project {
+				s.shared = append(s.shared, sharedFolder{Node: node, Project: project})
+			}
+			folder := &s.shared[len(s.shared)-1]
+			folder.Files, folder.Bytes = folder.Files+1, folder.Bytes+h.Size
+			s.countFile(declared, node, project, rel)
 		}
-		return err
+		return nil
 	})
-	if err == nil {
-		s.state, err = fsm.ReadSnapshot(raw)
+	if err == nil && s.state == nil && unread == nil {
+		err = backup.ErrDamaged
 	}
-	return s, err
+	return s, cmp.Or(err, unread)
 }
 
 // snapshotFile is an open file that was found whole. It needs Close.

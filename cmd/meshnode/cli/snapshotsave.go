@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/node/api"
@@ -12,12 +13,13 @@ import (
 
 // saved is the result of snapshot save -json.
 type saved struct {
-	File    string   `json:"file"`
-	Cluster string   `json:"cluster"`
-	Index   uint64   `json:"index"`
-	Current bool     `json:"current"`           // a majority agreed on it; false = the last that this server knows of
-	Bytes   int      `json:"bytes"`             // size of the file
-	Missing []string `json:"missing,omitempty"` // what could not be saved
+	File    string         `json:"file"`
+	Cluster string         `json:"cluster"`
+	Index   uint64         `json:"index"`
+	Current bool           `json:"current"`           // a majority agreed on it; false = the last that this server knows of
+	Bytes   int            `json:"bytes"`             // size of the file
+	Missing []string       `json:"missing,omitempty"` // what could not be saved
+	Items   []snapshotItem `json:"items"`             // each app, secret and shared path
 }
 
 type countingWriter struct {
@@ -47,6 +49,8 @@ func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client
 		err = write(c.out)
 	case exists(path) && !s.force: // the node is not asked in vain
 		return errThere(path)
+	case exists(path):
+		path, err = replaceSnapshot(path, write, func() bool { return len(content.Missing) == 0 })
 	default:
 		err = writeSnapshot(path, s.force, write)
 	}
@@ -57,7 +61,7 @@ func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client
 	if s.json {
 		err = c.printJSON(saved{File: path, Cluster: content.state.ID, Index: content.state.Index, Current: content.Current,
 			Bytes:   out.bytes,
-			Missing: content.Missing})
+			Missing: content.Missing, Items: content.listItems()})
 	} else if path != "" {
 		err = c.print("%s: the configuration of cluster %s at index %d%s, %d bytes", path, content.state.ID, content.state.Index,
 			filesText(content), out.bytes)
@@ -66,6 +70,15 @@ func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client
 		return quiet{exitFailed}
 	}
 	return err
+}
+
+// replaceSnapshot writes a snapshot in the place of a file only if it is complete, and beside it otherwise. It returns the name.
+func replaceSnapshot(path string, write func(io.Writer) error, isComplete func() bool) (string, error) {
+	beside := path + ".incomplete"
+	if err := writeSnapshot(beside, true, write); err != nil || !isComplete() {
+		return beside, err
+	}
+	return path, os.Rename(beside, path)
 }
 
 // download copies the node's snapshot, and checks it on the way.
@@ -106,6 +119,9 @@ func (s *snapshotFlags) warnOfGaps(c *console, content snapshotContent) {
 	}
 	for _, note := range content.Notes {
 		c.say("warning: %s", note)
+	}
+	for _, p := range content.paths {
+		c.say("%s: %s on %s, %s", itemSaved, p, p.node, layout.Plural(p.files, "file"))
 	}
 	for _, gap := range content.Missing {
 		c.say("meshnode: the snapshot lacks %s", gap)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"flag"
 	"maps"
 	"slices"
 	"strings"
@@ -17,13 +18,17 @@ func (f *deployFlags) stageApps(ctx context.Context, c *console, client *api.Cli
 	if stage == "" {
 		return nil
 	}
-	originals, err := client.Apps(ctx, spec.NamesOf(apps))
+	var names []string
+	for _, app := range apps {
+		names = append(names, f.id.original.NameOf(app.Name))
+	}
+	originals, err := client.Apps(ctx, names)
 	if err != nil {
 		return err
 	}
 	keys := make(map[string][]string)
 	for i, app := range apps {
-		original := originals[app.Name]
+		original := originals[names[i]]
 		if original.IsStaged() { // the file itself has put the stage into the name
 			original = spec.App{}
 		}
@@ -51,8 +56,7 @@ func stagedCopy(c *console, original spec.App, stage string) (spec.App, error) {
 }
 
 // warnOfSameValues names the secrets and URLs that a stage has in common with its original: its migration would change that database.
-func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app spec.App, stage string) {
-	name := strings.TrimSuffix(app.Name, "-"+stage)
+func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app spec.App, name string) {
 	originals, _ := client.Apps(ctx, []string{name}) // without an answer there is nothing to compare
 	kept, _ := api.Ask(ctx, client, api.OpKept, api.KeptRequest{Values: app.Process.SecretEnv}, name)
 	same := kept.Names
@@ -63,6 +67,10 @@ func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app s
 	}
 	if slices.Sort(same); len(same) > 0 {
 		c.say("warning: %s has the same %s as %s; give it its own in env_%s, or with -env and -secret-env",
-			app.Name, strings.Join(same, ", "), name, stage)
+			app.Name, strings.Join(same, ", "), name, app.Stage())
 	}
+}
+
+func declareProductionSecrets(fs *flag.FlagSet) *bool {
+	return fs.Bool("same-secrets", false, "let a stage's step run with secrets that production has too")
 }

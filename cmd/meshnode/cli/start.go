@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"os"
@@ -211,7 +212,9 @@ func (f *startFlags) known(ctx context.Context, client *api.Client, words []stri
 	if words[0] == allApps {
 		return all, nil
 	}
-	words = spelled(status.Apps, words)
+	if words, err = spelled(status.Apps, words); err != nil && !f.replace {
+		return nil, err
+	}
 	if !slices.Contains(all, words[0]) || f.replace {
 		return nil, nil
 	}
@@ -223,16 +226,17 @@ func (f *startFlags) known(ctx context.Context, client *api.Client, words []stri
 	return words, nil
 }
 
-// spelled puts apps in the place of IDs and namespaces. What holds a slash is a path, or a name.
-func spelled(apps []api.AppStatus, words []string) (out []string) {
+// spelled puts apps in the place of IDs, namespaces and short names. What holds a slash is a path or a name, and no pattern.
+func spelled(apps []api.AppStatus, words []string) (out []string, ambiguous error) {
 	for _, w := range words {
-		found := []string{w}
+		name, err := findByName(apps, w)
+		found := []string{cmp.Or(name, w)}
 		if some, err := matching(apps, w); err == nil && !strings.Contains(w, "/") {
 			found = some
 		}
-		out = append(out, found...)
+		out, ambiguous = append(out, found...), cmp.Or(ambiguous, err)
 	}
-	return out
+	return out, ambiguous
 }
 
 // startKnown starts stopped apps again, as they are.

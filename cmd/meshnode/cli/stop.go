@@ -16,13 +16,15 @@ func stopVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			fs.Bool("watch", false, unheard) // PM2's, to watch no longer either: a stopped app is not watched here
 			return changeNamed(declareChange(fs), declareFile(fs, "env"), appVerb{
-				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-					return api.Ask(ctx, client, api.OpStop, api.None{}, name)
-				}},
+				Operation: rollout.Operation{Send: sendStop},
 				wording: wording{done: func(o rollout.Outcome) string {
 					return o.App + ": stopped; start it again with: meshnode start " + api.Word(o.App)
 				}},
 			})
 		},
 	}
+}
+
+func sendStop(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+	return api.Ask(ctx, client, api.OpStop, api.None{}, name)
 }

@@ -46,9 +46,8 @@ func verbs() []verb {
 	return []verb{
 		runVerb(), startVerb(), deployVerb(), serveVerb(), listVerb(), statusVerb(), topVerb(), dashboardVerb(), eventsVerb(),
 		doctorVerb(), describeVerb(), explainVerb(), logsVerb(), flushVerb(), reloadLogsVerb(), reloadVerb(), restartVerb(),
-		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), envVerb(), execVerb(),
-		pidVerb(),
-		signalVerb(), resetVerb(),
+		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), splitVerb(), envVerb(),
+		execVerb(), pidVerb(), signalVerb(), resetVerb(),
 		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(),
 		tokenVerb(), keyVerb(), certVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(),
 		drainVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),

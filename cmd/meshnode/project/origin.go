@@ -136,15 +136,14 @@ func NameTaken(name, from, here string) error {
 		"there is an app %s already, from %s, and this one comes from %s", name, from, here)
 }
 
-// WarnOfLeftApps names the apps of the project that its file does not have any more. A renamed app would run twice.
-func (p *Project) WarnOfLeftApps(ctx context.Context, client *api.Client) {
-	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // without an answer there is nothing to compare
-	for _, a := range status.Apps {
-		same := slices.ContainsFunc(p.Apps,
-			func(app spec.App) bool { return a.Project != "" && p.Have[app.Name].ProjectName() == a.Project })
-		if _, listed := p.Have[a.App]; same && !listed && !a.Stopped {
-			p.Say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", a.App,
-				api.Word(a.App))
+// ListLeftApps names the running apps of a project that its file does not have any more.
+func ListLeftApps(id Identity, all api.Projects) (names []string) {
+	p, _ := all.Find(id.Project)
+	kept := slices.Concat(slices.Collect(maps.Values(id.Names)), slices.Collect(maps.Values(id.Renamed)))
+	for _, a := range p.Apps {
+		if !a.Stopped && !slices.Contains(kept, a.Name) {
+			names = append(names, a.Name)
 		}
 	}
+	return names
 }

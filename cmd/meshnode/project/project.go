@@ -15,7 +15,8 @@ type Project struct {
 	Within   string // Within is the app's folder in it, where root is the workspace of that; else empty.
 	File     string // File is the app file that says what runs; empty = there is none.
 	Apps     []spec.App
-	Have     map[string]spec.App // Have holds the cluster's version of each app that exists.
+	Have     map[string]spec.App // Have holds the cluster's version of each app that exists; for a renamed one, that of its former name.
+	Data     spec.DataMap        // Data says where the cluster's written files are.
 	Built    bool                // Built: what makes the files was carried out.
 	OnServer bool                // OnServer: a server installs and builds, so what that makes need not be here.
 	// Follows: the app runs what package.json starts, also when that is something else one day.
@@ -28,13 +29,13 @@ type Project struct {
 	Say func(format string, args ...any)
 }
 
-// Name is what a new project is called: after its first app that is neither a step nor a job.
-func (p Project) Name() string {
-	i := slices.IndexFunc(p.Apps, func(app spec.App) bool { return UsesFiles(app) && !app.LooksLikeStep() && !app.Job() })
+// MainApp returns the name of the first app that is neither a step nor a job.
+func MainApp(apps []spec.App) string {
+	i := slices.IndexFunc(apps, func(app spec.App) bool { return UsesFiles(app) && !app.LooksLikeStep() && !app.Job() })
 	if i < 0 {
-		i = max(slices.IndexFunc(p.Apps, UsesFiles), 0)
+		i = max(slices.IndexFunc(apps, UsesFiles), 0)
 	}
-	return p.Apps[i].Name
+	return apps[i].Name
 }
 
 // UsesFiles reports whether an app needs the project's files. An app with connect needs them only if it has a cwd.

@@ -124,7 +124,7 @@ func TestDefaultNames(t *testing.T) {
 	db, step, job := spec.App{Name: "db", Dir: "/"}, spec.App{Name: "step"}, spec.App{Name: "job"}
 	db.Service.Connect, step.Restart.Off, job.Restart = "h:1", true, spec.Restart{Off: true, Cron: "@daily"}
 	for want, apps := range map[string][]spec.App{"web": {db, step, job, {Name: "web"}, {Name: "x"}}, "step": {db, step, job}, "db": {db}} {
-		if got := (Project{Apps: apps}).Name(); got != want {
+		if got := MainApp(apps); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

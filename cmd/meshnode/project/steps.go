@@ -1,6 +1,7 @@
 package project
 
 import (
+	"maps"
 	"slices"
 
 	"meshnode/store/spec"
@@ -42,7 +43,11 @@ func (p *Project) followOwner(step *spec.App, owner spec.App) {
 		return
 	}
 	rule.Nodes, rule.Zone, rule.Tags = owner.Placement.Nodes, owner.Placement.Zone, owner.Placement.Tags
-	for node := range p.Have[owner.Name].Placed {
+	servers := slices.Collect(maps.Keys(p.Have[owner.Name].Placed))
+	if homes := p.Data.ServersOf(p.Have[owner.Name].Bundle); len(servers) == 0 && len(homes) == 1 { // the owner is about to go there
+		servers = homes
+	}
+	for _, node := range servers {
 		elsewhere := len(old.Placed) > 0 && old.Placed[node] == 0
 		if (elsewhere || slices.Equal(old.Placement.Nodes, []string{node})) && (len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) {
 			rule.Nodes = []string{node}

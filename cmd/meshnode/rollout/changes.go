@@ -116,6 +116,8 @@ func (c Change) headline() string {
 		return "changes, and its workers are replaced"
 	case slices.Contains(c.Differences, Difference{Key: "stopped", From: "true", To: "false"}):
 		return "is stopped, and is started"
+	case c.Want.Stopped && !c.Before.Stopped:
+		return "stops"
 	}
 	return "changes, and its workers stay"
 }

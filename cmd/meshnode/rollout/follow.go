@@ -51,6 +51,10 @@ func (w *watcher) noteDeployment(d api.Deployment) {
 		if item.Live != nil {
 			w.noteFiles(*item.Live)
 		}
+		if run := item.WaitsFor; run != nil && w.shown["run of "+item.App] == "" {
+			w.shown["run of "+item.App] = run.Node
+			w.note("%s waits: %s", item.App, run.Describe(item.App))
+		}
 		if key := item.App + "\n" + item.State; w.shown[key] == "" {
 			w.shown[key] = item.State
 			w.resetTimer()
@@ -74,6 +78,10 @@ func (r *Runner) outcomeOf(ctx context.Context, d api.Deployment, name string, l
 	case lost != nil && item.Step && state == spec.Done:
 		o.Outcome, o.stepOver = Done, true
 		return o, nil
+	case lost != nil && item.WaitsFor != nil:
+		return o, fmt.Errorf("%s: %w, and it has not begun: %s", name, lost, item.WaitsFor.Describe(name))
+	case lost != nil && item.Step && state == spec.Running:
+		return o, fmt.Errorf("%w; to end its run: meshnode stop %s", explainGivingUp(name, lost), api.Word(name))
 	case lost != nil:
 		return o, explainGivingUp(name, lost)
 	case !state.Final() && d.State == api.DeploymentHeld:
@@ -134,7 +142,8 @@ func (r *Runner) confirmBack(ctx context.Context, o Outcome, item api.Deployment
 		o.Outcome, err = RolledBack, errors.New(o.App+": is as before the deployment ("+why+")")
 	}
 	if item.Step && item.Node == "" {
-		r.note("warning: what %s has done is not undone, and a run that has begun goes on to its end", o.App)
+		r.note("warning: what %s has done is not undone, and a run that has begun goes on to its end; to end it: meshnode stop %s",
+			o.App, api.Word(o.App))
 	}
 	return o, err
 }

@@ -28,7 +28,7 @@ func TestWhereAnAppWouldRun(t *testing.T) {
 		"a (2 workers), b (2 workers)": {Total: 4},
 		"no server that is up":         {Nodes: []string{"c"}},
 	} {
-		if got := describeServers(servers, spec.App{}, spec.App{Care: spec.Care{Placement: p}}); got != want {
+		if got := (Plan{current: Cluster{Servers: servers}}).describeServers(spec.App{Care: spec.Care{Placement: p}}); got != want {
 			t.Errorf("%+v: got %q, want %q", p, got, want)
 		}
 	}

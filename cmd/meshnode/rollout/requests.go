@@ -11,7 +11,8 @@ import (
 
 // Request returns the deployment that carries the plan out.
 func (p Plan) Request() api.DeployRequest {
-	req := api.DeployRequest{Project: p.Project, SkipSteps: p.SkipSteps, Canary: p.Canary, Share: p.Share}
+	req := api.DeployRequest{Project: p.Project, SkipSteps: p.SkipSteps, Canary: p.Canary, Share: p.Share,
+		Source: p.Source, Renamed: p.Renamed, Splits: p.Splits, AllowProductionSecrets: p.AllowProductionSecrets}
 	for _, c := range p.Changes {
 		if c.renew {
 			req.Renew = append(req.Renew, c.App)

@@ -23,18 +23,12 @@ func FindHosts(servers []api.MemberStatus, app spec.App) []reconcile.Host {
 }
 
 // describeServers says which servers would run an app that does not run on all of them.
-func describeServers(servers []api.MemberStatus, old, app spec.App) string {
+func (p Plan) describeServers(app spec.App) string {
 	if app.Placement.IsZero() || app.Stopped {
 		return ""
 	}
-	placed, hosts := map[string]int{}, FindHosts(servers, app)
-	if app.Placement.Total > 0 {
-		placed = reconcile.Spread(app.Placement.Total, old.Placed, hosts)
-	} else {
-		for _, h := range hosts {
-			placed[h.Name] = 0
-		}
-	}
+	placed, hosts := p.predictServers(app), FindHosts(p.current.Servers, app)
+	maps.DeleteFunc(placed, func(node string, _ int) bool { return !slices.Contains(hosts, reconcile.Host{Name: node}) })
 	var out []string
 	for _, node := range slices.Sorted(maps.Keys(placed)) {
 		if k := placed[node]; k > 1 {

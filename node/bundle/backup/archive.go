@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"meshnode/store/spec"
 )
 
 // Names in a snapshot.
@@ -43,6 +45,12 @@ type Summary struct {
 	Current bool     `json:"current"`           // a majority agreed on the configuration
 	Notes   []string `json:"notes,omitempty"`   // warnings
 	Missing []string `json:"missing,omitempty"` // what was asked for and is not in it
+	// Sources are those of its projects. The configuration leaves them out, so that older versions read it.
+	Sources map[string]spec.Source `json:"sources,omitempty"`
+	// Data says where the cluster had written files, whether they are in the snapshot or not.
+	Data spec.DataMap `json:"data,omitempty"`
+	// Paths are the shared paths in a stream that a restore sends to a server.
+	Paths []Path `json:"paths,omitzero"`
 }
 
 // Writer writes a snapshot. After an error it writes nothing more, and Close returns that error.
@@ -97,6 +105,16 @@ func (w *Writer) AddBytes(name string, body []byte) error {
 		bytes.NewReader(body))
 }
 
+// Announce names the shared paths that follow. It writes an early summary, because older servers pass over that.
+func (w *Writer) Announce(paths []Path) error {
+	w.Summary.Paths = append([]Path{}, paths...)
+	text, err := json.Marshal(w.Summary)
+	if err != nil {
+		return err
+	}
+	return w.AddBytes(summaryName, text)
+}
+
 // Append copies the entries, the warnings and the gaps of another snapshot.
 func (w *Writer) Append(other io.Reader) error {
 	summary, err := Read(other, w.Add)
@@ -131,25 +149,30 @@ func hashHeader(sum hash.Hash, h *tar.Header) {
 
 // Read calls visit for the configuration, each shared file and each entry of chunks. It returns visit's error as it is.
 func Read(from io.Reader, visit func(h *tar.Header, body io.Reader) error) (summary Summary, err error) {
+	err = read(from, &summary, visit)
+	return summary, err
+}
+
+func read(from io.Reader, summary *Summary, visit func(h *tar.Header, body io.Reader) error) error {
 	archive, sum := tar.NewReader(bufio.NewReaderSize(from, 64<<10)), sha256.New()
 	for first := true; ; first = false {
 		h, err := archive.Next()
 		if err != nil {
-			return summary, damaged(err)
+			return damaged(err)
 		}
 		if first != (h.Name == Magic) || !filepath.IsLocal(h.Name) {
-			return summary, ErrDamaged
+			return ErrDamaged
 		}
 		want := hex.EncodeToString(sum.Sum(nil))
 		hashHeader(sum, h)
 		body := io.TeeReader(damageReporter{archive}, sum)
 		switch h.Name {
 		case checksumName:
-			return summary, expectText(body, want, ErrDamaged)
+			return expectText(body, want, ErrDamaged)
 		case Magic:
 			err = expectText(body, format, errors.New("it is damaged, or was written by a newer version of meshnode"))
 		case summaryName:
-			err = damaged(json.NewDecoder(io.LimitReader(body, 1<<20)).Decode(&summary))
+			err = damaged(json.NewDecoder(io.LimitReader(body, 16<<20)).Decode(summary))
 		default:
 			err = visit(h, body)
 		}
@@ -157,7 +180,7 @@ func Read(from io.Reader, visit func(h *tar.Header, body io.Reader) error) (summ
 			_, err = io.Copy(io.Discard, body)
 		}
 		if err != nil {
-			return summary, err
+			return err
 		}
 	}
 }

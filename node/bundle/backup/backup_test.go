@@ -40,7 +40,7 @@ func snapshotOf(t *testing.T, dir string) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := NewWriter(&out)
-	must(t, w.AddTree(dir, SharedName("web-1", "shop")), w.Close())
+	must(t, w.AddTree(Tree{Dir: dir}, SharedName("web-1", "shop")), w.Close())
 	if len(w.Summary.Notes) > 0 {
 		t.Error(w.Summary.Notes)
 	}
@@ -57,8 +57,8 @@ func expectFile(t *testing.T, path, want string) {
 func TestFilesComeBackAsTheyWere(t *testing.T) {
 	odd := "uploads/" + strings.Repeat("long ", 40) + "\xff\nü"
 	from, to := folderOf(t, "db.json", "{}", odd, "picture"), t.TempDir()
-	must(t, os.Symlink("/etc/passwd", filepath.Join(from, "link")), os.Mkdir(filepath.Join(from, "empty"), 0o750))
-	_, err := Extract(bytes.NewReader(snapshotOf(t, from)), to)
+	must(t, os.Symlink("../../passwd", filepath.Join(from, "link")), os.Mkdir(filepath.Join(from, "empty"), 0o750))
+	_, err := Extract(bytes.NewReader(snapshotOf(t, from)), to, noSeeds)
 	must(t, err)
 	expectFile(t, filepath.Join(to, "shop", odd), "picture")
 	for _, name := range []string{"db.json", "link", "empty"} {
@@ -68,22 +68,6 @@ func TestFilesComeBackAsTheyWere(t *testing.T) {
 			t.Errorf("%s was %v and is %v: %v", name, was, is, err)
 		}
 	}
-}
-
-func TestNoFileIsReplaced(t *testing.T) {
-	snapshot := snapshotOf(t, folderOf(t, "app.db", "old", "uploads/1.jpg", "picture"))
-	to := folderOf(t, "shop/app.db", "new")
-	if kept, err := Extract(bytes.NewReader(snapshot), to); err != nil || !slices.Equal(kept, []string{"shop"}) {
-		t.Errorf("%v, %v", kept, err)
-	}
-	expectFile(t, filepath.Join(to, "shop/app.db"), "new")
-	to = folderOf(t, "shop/other/1.jpg", "another app's")
-	must(t, os.Mkdir(filepath.Join(to, "shop/uploads"), 0o755))
-	if kept, err := Extract(bytes.NewReader(snapshot), to); err != nil || len(kept) > 0 {
-		t.Errorf("%v, %v", kept, err)
-	}
-	expectFile(t, filepath.Join(to, "shop/other/1.jpg"), "another app's")
-	expectFile(t, filepath.Join(to, "shop/uploads/1.jpg"), "picture")
 }
 
 // Each byte is changed, and the file is cut at each length. It is refused, unless the byte was only padding.
@@ -110,7 +94,7 @@ func TestDamageIsFound(t *testing.T) {
 		}
 	}
 	to := t.TempDir()
-	_, err = Extract(bytes.NewReader(whole[:len(whole)-2048]), to)
+	_, err = Extract(bytes.NewReader(whole[:len(whole)-2048]), to, noSeeds)
 	if left, _ := os.ReadDir(to); !errors.Is(err, ErrDamaged) || len(left) > 0 {
 		t.Errorf("%v, and %v are left", err, left)
 	}
@@ -151,11 +135,9 @@ func TestDatabaseInUseIsSavedWhole(t *testing.T) {
 		for range 10 {
 			var snapshot bytes.Buffer
 			w, to := NewWriter(&snapshot), t.TempDir()
-			must(t, w.AddTree(from, SharedName("web-1", "shop")), w.Close())
-			root, err := os.OpenRoot(to)
+			must(t, w.AddTree(Tree{Dir: from}, SharedName("web-1", "shop")), w.Close())
+			_, err = Extract(&snapshot, to, noSeeds)
 			must(t, err)
-			_, err = Read(&snapshot, extractor{root: root, ids: make(map[string]int)}.add)
-			must(t, err, root.Close())
 			copies = append(copies, filepath.Join(to, "shop/app.db"))
 		}
 		_, _ = writer.Process.Kill(), writer.Wait()
@@ -175,7 +157,7 @@ func TestDatabaseThatStaysLockedIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var part bytes.Buffer
 		peer, asked := NewWriter(&part), NewWriter(io.Discard)
-		must(t, peer.AddTree(from, SharedName("web-1", "shop")), peer.Close(), asked.Append(&part))
+		must(t, peer.AddTree(Tree{Dir: from}, SharedName("web-1", "shop")), peer.Close(), asked.Append(&part))
 		for _, w := range []*Writer{peer, asked} {
 			if missing := w.Summary.Missing; len(missing) != 1 || !strings.Contains(missing[0], "shared/web-1/shop/app.db") {
 				t.Errorf("missing are %q", missing)

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,7 +30,7 @@ const lockPatience = 10 * time.Second
 var errBusy = errors.New("the database is busy")
 
 // addDatabase adds a database and its journals as they were at one moment. It marks the journals in added.
-func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, h *tar.Header, added map[string]bool) error {
+func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, name string, h *tar.Header, added map[string]bool) error {
 	copies := make(map[string]*os.File) // by the end of the name
 	closeCopies := func() {
 		for end, file := range copies {
@@ -40,7 +39,6 @@ func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, h *tar.Header, a
 		}
 	}
 	defer closeCopies()
-	name := path.Base(h.Name)
 	err := t.copyLocked(in, db, name, copies)
 	for deadline := time.Now().Add(lockPatience); errors.Is(err, errBusy) && time.Now().Before(deadline); {
 		closeCopies()

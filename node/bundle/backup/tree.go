@@ -5,6 +5,7 @@ package backup
 import (
 	"archive/tar"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -12,30 +13,45 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/rights"
+	"meshnode/store/spec"
 )
 
 // treeWriter adds a folder that an app may change meanwhile.
 type treeWriter struct {
 	*Writer
+	Tree
+	top           string // the name of the folder in the snapshot
 	scratch       string // a folder for copies of databases
 	users, groups map[uint32]string
 }
 
+// Tree is a project's shared folder.
+type Tree struct {
+	Dir string
+	// Paths are its shared paths. A link there, or on the way there, stands for what it leads to.
+	Paths []string
+	// IsSeeded leaves out the shared paths that hold only files of a release. It may be nil.
+	IsSeeded SeedTest
+}
+
 // AddTree adds a folder under a name, unless it does not exist. Sockets, pipes and devices hold no data, and are left out.
-func (w *Writer) AddTree(dir, name string) error {
-	in, err := rights.OpenFolder(dir, 0)
-	if errors.Is(err, fs.ErrNotExist) {
+func (w *Writer) AddTree(tree Tree, name string) error {
+	in, err := rights.OpenFolder(tree.Dir, 0)
+	if _, absent := rights.Lstat(tree.Dir); errors.Is(absent, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		return err
+		w.lack(fmt.Sprintf("%s: %v", name, err))
+		return nil
 	}
 	defer in.Close()
-	t := treeWriter{Writer: w, scratch: filepath.Dir(dir), users: make(map[uint32]string), groups: make(map[uint32]string)}
+	t := treeWriter{Writer: w, Tree: tree, top: name, scratch: filepath.Dir(tree.Dir), users: make(map[uint32]string),
+		groups: make(map[uint32]string)}
 	return t.addFolder(in, name)
 }
 
@@ -68,13 +84,38 @@ func (t treeWriter) addFolder(in *rights.Folder, name string) error {
 	slices.Sort(names) // a database comes before its journals
 	added := make(map[string]bool)
 	for _, entry := range names {
-		if err == nil && !added[entry] {
-			if err = t.addEntry(in, entry, name+"/"+entry, added); errors.Is(err, fs.ErrNotExist) && t.err == nil {
-				err = nil // the app has removed it
-			}
+		rel := strings.TrimPrefix(name+"/"+entry, t.top+"/")
+		isSeed := t.IsSeeded != nil && slices.Contains(t.Paths, rel) && !HasData(t.Dir, rel, t.IsSeeded)
+		if added[entry] || isForeign(entry) || isSeed {
+			continue
+		}
+		var failed error
+		if in.Leads(entry) != "" && slices.ContainsFunc(t.Paths, func(path string) bool { return spec.Within(path, rel) }) {
+			failed = t.addLinked(in, entry, name+"/"+entry)
+		} else if failed = t.addEntry(in, entry, name+"/"+entry, added); errors.Is(failed, fs.ErrNotExist) {
+			failed = nil // the app has removed it
+		}
+		if t.err != nil {
+			return t.err
+		} else if failed != nil {
+			t.lack(fmt.Sprintf("%s/%s: %v", name, entry, failed))
 		}
 	}
 	return err
+}
+
+// addLinked adds what a link leads to. It fails if that is missing, as on a disk that is not mounted.
+func (t treeWriter) addLinked(in *rights.Folder, entry, name string) error {
+	if below, err := in.Below(entry); err == nil {
+		defer below.Close()
+		return t.addFolder(below, name)
+	}
+	at, base, err := in.Resolve(entry)
+	if err != nil {
+		return err
+	}
+	defer at.Close()
+	return t.addRegular(at, base, name, make(map[string]bool))
 }
 
 func (t treeWriter) addEntry(in *rights.Folder, entry, name string, added map[string]bool) error {
@@ -86,6 +127,9 @@ func (t treeWriter) addEntry(in *rights.Folder, entry, name string, added map[st
 	case unix.S_IFLNK:
 		h := t.header(name, tar.TypeSymlink, st)
 		h.Linkname = in.Leads(entry)
+		if to := filepath.Clean(h.Linkname); filepath.IsAbs(to) && !spec.Within(to, t.Dir) {
+			t.Note("%s is a link to %s, and only the link is saved", name, to)
+		}
 		return t.Add(h, nil)
 	case unix.S_IFDIR:
 		below, err := in.Below(entry)
@@ -95,17 +139,30 @@ func (t treeWriter) addEntry(in *rights.Folder, entry, name string, added map[st
 		defer below.Close()
 		return t.addFolder(below, name)
 	case unix.S_IFREG:
-		file, err := in.Open(entry)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		if !IsSQLite(file) {
-			return t.addFile(file, t.header(name, tar.TypeReg, st))
-		}
-		return t.addDatabase(in, file, t.header(name, tar.TypeReg, st), added)
+		return t.addRegular(in, entry, name, added)
 	}
 	return nil
+}
+
+func (t treeWriter) addRegular(in *rights.Folder, entry, name string, added map[string]bool) error {
+	file, err := in.Open(entry)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	var st unix.Stat_t
+	if err := unix.Fstat(int(file.Fd()), &st); err != nil {
+		return err
+	}
+	switch h := t.header(name, tar.TypeReg, st); {
+	case !IsSQLite(file):
+		return t.addFile(file, h)
+	case in.Leads(entry) != "": // a link of the app's user, so its journals cannot be found
+		t.lack(fmt.Sprintf("a safe copy of %s, which is a link to a database; link its folder instead", name))
+		return t.addFile(file, h)
+	default:
+		return t.addDatabase(in, file, entry, h, added)
+	}
 }
 
 // addFile writes as many bytes as the file has at the beginning, whatever the app does meanwhile.

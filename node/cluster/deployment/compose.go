@@ -15,13 +15,16 @@ type Request struct {
 	Apps       []Wanted
 	// RunsSteps is false for a rollback and for a change of settings.
 	RunsSteps bool
+	// AllowProductionSecrets is as in api.DeployRequest.
+	AllowProductionSecrets bool
 }
 
 // Wanted is one app of a Request.
 type Wanted struct {
-	App     spec.App
-	Renew   bool   // Renew asks for new workers even if nothing has changed.
-	Refusal string // Refusal says why the app is left as it is.
+	App      spec.App
+	Renew    bool   // Renew asks for new workers even if nothing has changed.
+	Switches bool   // Switches is as in spec.Item.
+	Refusal  string // Refusal says why the app is left as it is.
 }
 
 // Activity is what an app's workers do on all servers together.
@@ -47,7 +50,9 @@ var ErrNoCanary = errors.New("no app can take a canary")
 func Compose(r Request, c *spec.Cluster, all map[string]api.LocalStatus) (spec.Deployment, error) {
 	d, blocked := r.Deployment, ""
 	for i, w := range r.Apps {
-		item, changes := composeItem(w, c, ActivityOf(w.App.Name, all), r.RunsSteps, i == len(r.Apps)-1)
+		// A PM2 file may end with a program that is not restarted and never ends.
+		mayLast := i == len(r.Apps)-1 && d.Project == "" && w.App.Placement.Total != 1
+		item, changes := composeItem(w, c, ActivityOf(w.App.Name, all), r.RunsSteps, mayLast)
 		switch {
 		case w.Refusal != "":
 			if item = (spec.Item{App: w.App.Name, State: spec.Skipped, Failure: spec.Failure{Why: w.Refusal}}); w.App.LooksLikeStep() {
@@ -74,7 +79,7 @@ func composeItem(w Wanted, c *spec.Cluster, now Activity, runsSteps, last bool) 
 	want := w.App
 	old, exists := c.Apps.Lookup(want.Name)
 	want.Standing = spec.Standing{Modified: old.Modified}
-	item = spec.Item{App: want.Name, Want: &want, State: spec.Waiting, Exclusive: !isIndependent(old, want)}
+	item = spec.Item{App: want.Name, Want: &want, State: spec.Waiting, Switches: w.Switches, Exclusive: !isIndependent(old, want)}
 	if exists {
 		item.Before = &old
 		started := old.Stopped && !want.Stopped

@@ -30,13 +30,17 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wante
 	if !slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Release != 0 }) { // a first deployment
 		all = nil
 	}
+	if slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Switches }) { // a renamed app hands its port back as it got it
+		all = slices.Clone(all)
+		slices.Reverse(all)
+	}
 	for _, undo := range all {
 		now, exists := c.Apps.Lookup(undo.App)
 		if !exists || now.ProjectName() != project {
 			continue
 		}
 		// The record names no release for an app that was stopped during a rollback, as for a new one.
-		if last, served := c.Served(undo.App); undo.Release == 0 && served && last.App.Bundle.Name != now.Bundle.Name {
+		if last, served := c.Served(undo.App); undo.Release == 0 && !undo.Switches && served && last.App.Bundle.Name != now.Bundle.Name {
 			undo.Release = last.App.Release
 		}
 		back := now.Clone()
@@ -49,7 +53,7 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wante
 			back = Former(past.App, now)
 			back.Stopped = now.Stopped
 		}
-		wanted = append(wanted, Wanted{App: back})
+		wanted = append(wanted, Wanted{App: back, Switches: undo.Switches && back.Stopped != now.Stopped})
 	}
 	if len(wanted) == 0 {
 		return nil, fmt.Errorf("%s has no former release that served", project)
@@ -103,6 +107,9 @@ func undoOfAdded(project string, others []spec.Undo, c *spec.Cluster) (undo []sp
 // Former returns a former release as a rollback restores it. The shared paths and secret variables that came later stay.
 func Former(past, now spec.App) spec.App {
 	back := past.Clone().Scaled(now)
+	if !back.Bundle.IsZero() && !now.Bundle.IsZero() { // it may have left another project since
+		back.Bundle.Project = now.Bundle.Project
+	}
 	back.Standing, back.Bundle = now.Standing, back.Bundle.Sharing(now.Bundle)
 	back.Stopped = false
 	back.Order = back.Order.Lasting()
@@ -117,4 +124,19 @@ func Former(past, now spec.App) spec.App {
 		back = back.WithOverride(key, slices.Contains(now.Overrides(), key))
 	}
 	return back
+}
+
+// WarnOfLeftFiles names the files that an app is away from when a rollback starts it again. It has the placement of the time before another
+// app replaced it.
+func WarnOfLeftFiles(wanted []Wanted, c *spec.Cluster, data spec.DataMap) (notes []string) {
+	for _, w := range wanted {
+		app, rule := w.App, w.App.Placement
+		left := slices.DeleteFunc(data.ServersOf(app.Bundle), func(node string) bool {
+			return (len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) && (rule.Total == 0 || app.Placed[node] > 0)
+		})
+		if len(left) > 0 && app.HasOwnFiles() && c.Apps.Named(app.Name).Stopped {
+			notes = append(notes, app.DescribeLeftFiles(left))
+		}
+	}
+	return notes
 }

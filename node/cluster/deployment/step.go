@@ -42,9 +42,24 @@ func judgeStep(item spec.Item, app spec.App, v View, m *Memory) verdict {
 	case len(app.Step.Runs) > 0 && (complete || app.Placement.Total == 1):
 		return verdict{action: fsm.Finish}
 	case idle > patience:
+		for _, r := range reports {
+			if run := FindFormerRun(app, *r); run != nil {
+				return fail(run.Node, run.Describe(app.Name), nil)
+			}
+		}
 		return fail("", fmt.Sprintf("no server has started it within %s", patience), nil)
 	}
 	return verdict{}
+}
+
+// FindFormerRun returns the process of another release that keeps a step from starting on a server, or nil.
+func FindFormerRun(step spec.App, report api.LocalStatus) *api.Run {
+	for _, w := range report.Workers {
+		if w.App == step.Name && w.PID > 0 && w.Release != step.Release {
+			return &api.Run{Node: report.Member.Node, Release: w.Release}
+		}
+	}
+	return nil
 }
 
 // judgeRun looks at the server that has claimed the step.

@@ -27,10 +27,11 @@ const askAllEvery = 500 * time.Millisecond
 
 // placer gives such workers to servers while this node leads the cluster. One goroutine owns it.
 type placer struct {
-	l     *Leader
-	store *store.Store
-	asked time.Time                  // when all servers were asked last
-	all   map[string]api.LocalStatus // what they said
+	l      *Leader
+	store  *store.Store
+	asked  time.Time                  // when all servers were asked last
+	dataAt uint64                     // the index of the configuration then, if they were asked for their files
+	all    map[string]api.LocalStatus // what they said
 
 	counted spec.Selection
 }
@@ -107,11 +108,15 @@ func (p *placer) places(ctx context.Context, app spec.App, busy map[string]int) 
 	if maps.Equal(placed, app.Placed) {
 		return placed, true
 	}
-	if time.Since(p.asked) >= askAllEvery { // who takes no workers is not gossiped
-		p.all, p.asked = p.l.o.All(ctx, api.Scope{Brief: true}), time.Now()
+	hasFiles := len(app.Bundle.SharedPaths) > 0
+	if time.Since(p.asked) >= askAllEvery || hasFiles && p.dataAt < app.Modified { // who takes no workers is not gossiped
+		if p.dataAt = 0; hasFiles {
+			p.dataAt = p.store.State().Index
+		}
+		p.all, p.asked = p.l.o.All(ctx, api.Scope{Brief: true, Data: hasFiles}), time.Now()
 	}
 	all := p.all
-	placed = reconcile.Spread(rule.Total, app.Placed, withSharedFiles(p.hosts(app, busy, all), app, p.store.State()))
+	placed = reconcile.Spread(rule.Total, app.Placed, p.hostsNearFiles(app, busy, all))
 	if !rule.Single() || maps.Equal(placed, app.Placed) {
 		return placed, true
 	}
@@ -123,20 +128,15 @@ func (p *placer) places(ctx context.Context, app spec.App, busy map[string]int) 
 	return placed, p.endedEverywhere(app, all)
 }
 
-// withSharedFiles narrows the hosts of a new pinned app to the server of another one with the same shared files, if that is among them.
-func withSharedFiles(hosts []reconcile.Host, app spec.App, c *spec.Cluster) []reconcile.Host {
-	if len(app.Placed) > 0 || !app.Placement.Pinned || !app.Placement.Single() {
-		return hosts
-	}
-	for _, other := range c.Apps.All() {
-		if !other.Placement.Single() || other.Bundle.Project != app.Bundle.Project || !spec.HaveSharedPath(app, other) {
-			continue
-		}
-		if i := slices.IndexFunc(hosts, func(h reconcile.Host) bool { return other.Placed[h.Name] > 0 }); i >= 0 {
-			return hosts[i : i+1]
-		}
-	}
-	return hosts
+// hostsNearFiles are the hosts of an app, with regard to the servers that hold its files.
+func (p *placer) hostsNearFiles(app spec.App, busy map[string]int, all map[string]api.LocalStatus) []reconcile.Host {
+	c, members := p.store.State(), p.l.cluster.Members()
+	homes := api.CurrentData(c.Data, all, p.l.cluster.PermanentNames()).ServersOf(app.Bundle)
+	homes = slices.DeleteFunc(homes, func(name string) bool { // the operator has ruled these out, and was told of the files
+		m := all[name].Member
+		return !app.Placement.Allows(name, members[name].Zone, members[name].Tags) || m.NoWorkers && !m.Drained
+	})
+	return reconcile.NearFiles(p.hosts(app, busy, all), app, homes, c.Apps.All())
 }
 
 // endedEverywhere reports whether no server has a worker of the app that is to run once.

@@ -31,8 +31,10 @@ type Source struct {
 	NamesOnly bool
 	Cluster   Cluster // Cluster is what is known of the cluster that the file is read for.
 	// Keys is told which keys each app has in the file, in the form name_of_key; it may be nil.
-	Keys  func(app string, keys []string)
-	Cores int // Cores is what a negative number of instances is taken from; 0 for the cores usable here.
+	Keys func(app string, keys []string)
+	// Header receives what the file says beside its apps; it may be nil.
+	Header *Header
+	Cores  int // Cores is what a negative number of instances is taken from; 0 for the cores usable here.
 }
 
 // Cluster is what of a cluster has a say in how a file is read for it.
@@ -81,6 +83,7 @@ type file struct {
 	profiles    []string // names X of env_X that some app has, or deploy
 	common      string   // the Env of all apps of the file that run, if they have one in common
 	deployed    value    // deploy, of which the variables of the profile count
+	project     string
 	problems    []error
 }
 
@@ -137,6 +140,7 @@ func (f *file) load(ctx context.Context) ([]spec.App, error) {
 		}
 	}
 	f.findProfiles(list)
+	f.fillHeader(list)
 	wanted, err := f.chosen(list)
 	f.problems = append(f.problems, err)
 	if f.NamesOnly {
@@ -338,42 +342,6 @@ func (f *file) noApps(root value) error {
 			f.place(0))
 	}
 	return fmt.Errorf("%s: there are no apps in it; it must hold a list under the key apps, or be one app with a script", f.place(0))
-}
-
-// checkTop looks at what stands beside the apps. PM2 passes over what it does not know.
-func (f *file) checkTop(root value) {
-	for _, e := range root.keys {
-		switch word := snake(e.key); {
-		case word == "apps" || word == "$schema":
-		case word == "deploy":
-			f.deployed = e.value
-			f.ignore(e.key)
-		case word == "static": // see statics
-		case slices.Contains([]string{"module", "pm2"}, word):
-			f.ignore(e.key)
-		default:
-			f.checkStray(e, word)
-		}
-	}
-}
-
-// checkStray finds the slip of the keyboard in a key that nobody knows, and in a file of our own the key that is in the wrong place.
-func (f *file) checkStray(e entry, word string) {
-	top := []Option{{Keys: "apps"}, {Keys: "deploy"}}
-	at, _ := find(table(new(choices)), word)
-	var err error
-	switch near := mistyped(word, top); {
-	case near != "":
-		err = fmt.Errorf("there is no such key; did you mean %s?", near)
-	case f.own() && at >= 0:
-		err = errors.New("this key belongs into an app")
-	case f.own():
-		err = unknown(e.key, top)
-	default:
-		f.ignore(e.key)
-		return
-	}
-	f.problems = append(f.problems, fmt.Errorf("%s: %s: %w", f.place(e.line), clip(e.key), err))
 }
 
 func (f *file) ignore(key string) {

@@ -84,6 +84,9 @@ func loadManifest(ctx context.Context, chunks Chunks, r api.AssetRelease) (*mani
 		return nil, err
 	}
 	m := newManifest(b, rules, r.Layout.Shared)
+	if err := m.dropUnusedMedia(ctx, b); err != nil {
+		return nil, err
+	}
 	m.sources = slices.Concat(b.root.Index, b.read.names())
 	return m, nil
 }

@@ -130,13 +130,15 @@ func TestWhatIsPublic(t *testing.T) {
 			files: "build/index.js build/client/assets/a-0a1b2c3d.js"},
 		"root": {command: "node @a.js", change: withRoot,
 			want: "/a/index-abcdefgh.js /a/index-xY_-z3Qk.css /a/logo-DxK3a9_f.svg /main.3f9a8.chunk.js",
-			files: "dist/a/index-xY_-z3Qk.css dist/a/index-abcdefgh.js dist/a/logo-DxK3a9_f.svg dist/main.3f9a8.chunk.js dist/sw.js " +
+			files: "dist/a/index-xY_-z3Qk.css=url(/a/logo-DxK3a9_f.svg) dist/a/team-jan-2026.jpg dist/a/customers-export01.json " +
+				"dist/a/index-abcdefgh.js dist/a/logo-DxK3a9_f.svg dist/main.3f9a8.chunk.js dist/sw.js " +
 				"dist/js/settings.js dist/js/jquery-3.7.1.min.js dist/a/IMG_20260101.jpg dist/a/offer-0a1b2c3d.pdf " +
 				"dist/img/id-0a1b2c3d.jpg " +
 				"dist/js/html2canvas.min.js dist/js/admin-v2.js dist/js/OpenSans.woff2 dist/a/IMG_1234.jpg dist/a/customers2024.json " +
 				"dist/.private/a-0a1b2c3d.js dist2/a-0a1b2c3d.js"},
 		"a named folder": {command: "node @a.js", change: withFolder("/s", "out"), want: "/s/a.js /s/m/b.0a1b2c3d.png",
-			files: "out/a.js out/m/b.0a1b2c3d.png out/photo.png out/a.html out/a.js.map out/a.js.map.gz out/ecosystem.config.js"},
+			files: "out/a.js=p+'m/b.0a1b2c3d.png?v' out/m/b.0a1b2c3d.png out/offer-1200x630.png " +
+				"out/photo.png out/a.html out/a.js.map out/a.js.map.gz out/ecosystem.config.js"},
 		"a shared path": {command: "node @a.js", files: "dist/uploads/a-0a1b2c3d.js",
 			change: func(a *spec.App) { withRoot(a); a.Bundle.SharedPaths = []string{"dist/uploads"} }},
 	} {

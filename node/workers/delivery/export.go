@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -59,29 +60,31 @@ func (e *Export) Add(ctx context.Context, b spec.Bundle, emit func([]byte) error
 
 // AddShared adds this server's shared folders of the deployed apps to a snapshot.
 func (d *Delivery) AddShared(w *backup.Writer) error {
-	added := make(map[string]bool)
-	for _, app := range d.o.Config().Apps.All() {
-		dir := d.shared(app)
-		if app.Bundle.IsZero() || added[dir] {
-			continue
+	paths, folders := make(map[string][]string), make(map[string]string) // by shared folder
+	for _, app := range d.deployedIn(d.o.Config()) {
+		if dir := d.shared(app); !app.Bundle.IsZero() {
+			paths[dir], folders[dir] = append(paths[dir], app.Bundle.SharedPaths...), d.folder(app)
 		}
-		added[dir] = true
-		err := d.handOvers.update(d.folder(app), d.handOvers.collectReplaced)
-		if err == nil {
-			err = w.AddTree(dir, backup.SharedName(d.o.Cluster.Node, filepath.Base(dir)))
+	}
+	for _, dir := range slices.Sorted(maps.Keys(paths)) {
+		if err := d.handOvers.update(folders[dir], d.handOvers.collectReplaced); err != nil {
+			return err
 		}
-		if err != nil {
+		tree := backup.Tree{Dir: dir, Paths: paths[dir], IsSeeded: d.readShared(filepath.Base(dir)).isSeeded}
+		if err := w.AddTree(tree, backup.SharedName(d.o.Cluster.Node, filepath.Base(dir))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// RestoreShared unpacks shared folders from a snapshot, and returns the projects whose own files stay.
-func (d *Delivery) RestoreShared(from io.Reader) (kept []string, err error) {
+// RestoreShared unpacks shared folders from a snapshot.
+func (d *Delivery) RestoreShared(from io.Reader) (backup.Result, error) {
 	if !d.restoring.TryLock() {
-		return nil, api.Errorf(api.CodeConflict, "wait for its end", "another restore is under way")
+		return backup.Result{}, api.Errorf(api.CodeConflict, "wait for its end", "another restore is under way")
 	}
 	defer d.restoring.Unlock()
-	return backup.Extract(from, filepath.Join(d.o.Folder, sharedFolder))
+	return backup.Extract(from, filepath.Join(d.o.Folder, sharedFolder), func(project string) backup.SeedTest {
+		return d.readShared(project).isSeeded
+	})
 }

@@ -264,6 +264,7 @@ func (h *handOvers) takeOver(u *usage, f *supervisor.Files, name string) error {
 		if err := h.share(s, *f, inside); err != nil {
 			return err
 		}
+		h.noteSeeded(u, *f, name)
 		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return spec.Within(p, name) }), name)
 		return h.save(u)
 	})
@@ -307,6 +308,7 @@ func (h *handOvers) linkNew(u *usage, f supervisor.Files, name string, owner, gr
 			err = errors.Join(s.keeps.Make(s.kept, 0o755, owner, group), h.share(s, f, inside))
 		default:
 			err = h.share(s, f, inside)
+			h.noteSeeded(u, f, name)
 		}
 		if err != nil {
 			return err

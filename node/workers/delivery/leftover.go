@@ -105,7 +105,7 @@ func (l *leftovers) leave(f supervisor.Files) error {
 
 // moveOut moves a file or folder of an app, but not through a link of the app's user.
 func moveOut(from, to string) error {
-	return openPlace(filepath.Dir(from), filepath.Base(from), to, func(s *place) error { return s.in.Move(s.name, s.keeps, s.kept) })
+	return openPlace(filepath.Dir(from), filepath.Base(from), to, (*place).moveAnywhere)
 }
 
 // clearLeft removes the older of what was left that exceeds keptBytes, but only after status has warned. The newest always stays.

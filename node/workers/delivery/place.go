@@ -109,7 +109,12 @@ func (s *place) moveOne(setAside func(home string) error) error {
 	if err := s.keeps.Rename(link, s.kept); err != nil || s.in.Exchange(s.name, s.keeps, s.kept) == nil {
 		return err
 	}
-	if err := errors.Join(s.keeps.Remove(s.kept), s.in.Move(s.name, s.keeps, s.kept)); err != nil { // the disk cannot exchange names
+	if err := s.keeps.Remove(s.kept); err != nil {
+		return err
+	}
+	if err := s.in.Move(s.name, s.keeps, s.kept); errors.Is(err, unix.EXDEV) {
+		return s.moveToOtherDisk()
+	} else if err != nil { // the disk cannot exchange names
 		return err
 	}
 	return s.in.Symlink(s.stays, s.name)

@@ -26,6 +26,8 @@ type usage struct {
 	Last map[string]supervisor.Files `json:"last"`
 	// Replaced are the shared paths whose link an app has ever replaced.
 	Replaced []string `json:"replaced,omitempty"`
+	// Seeded has the time of each file in the shared folder that came with a release, in milliseconds. The map is replaced, never changed.
+	Seeded map[string]int64 `json:"seeded,omitzero"`
 
 	project string // the name of the project's folders
 }
@@ -56,6 +58,11 @@ func (h *handOvers) usageOf(folder string) (*usage, error) {
 	for app, last := range u.Last {
 		last.Folder = filepath.Join(filepath.Dir(folder), filepath.Base(last.Folder))
 		u.Last[app] = last
+	}
+	if u.Seeded == nil { // an older version has kept no record
+		for _, f := range u.Folders {
+			h.noteSeeded(u, f, f.Shared...)
+		}
 	}
 	h.usages[project] = u
 	h.watch(u)

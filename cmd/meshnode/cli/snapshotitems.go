@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"meshnode/node/bundle/backup"
+	"meshnode/node/config/foldername"
+	"meshnode/store/spec"
+)
+
+// States of a snapshotItem.
+const (
+	itemSaved    = "saved"
+	itemRestored = "restored"
+	itemMissing  = "missing"
+)
+
+// snapshotItem is one thing that a snapshot has saved or lacks.
+type snapshotItem struct {
+	Kind  string `json:"kind"` // `app`, `secret`, `shared`, or `other` for a gap that a server has reported
+	Name  string `json:"name"`
+	Node  string `json:"node,omitempty"` // that has the shared path
+	State string `json:"state"`          // `saved` or `missing`
+}
+
+// sharedPath is what a snapshot holds of one shared path on one server.
+type sharedPath struct {
+	backup.Path
+	node  string
+	files int
+}
+
+func (p sharedPath) String() string { return "shared/" + p.Project + "/" + p.Name }
+
+// listSharedPaths returns the shared paths of all apps, without those that lie in another one.
+func listSharedPaths(c *spec.Cluster) (paths []backup.Path) {
+	for app := range c.Apps.Shared() {
+		for _, name := range app.Bundle.SharedPaths {
+			p := backup.Path{Project: foldername.Of(app.Bundle.Project), Name: name}
+			if !slices.ContainsFunc(paths, func(o backup.Path) bool { return o.Project == p.Project && o.Holds(name) }) {
+				paths = append(slices.DeleteFunc(paths, func(o backup.Path) bool { return o.Project == p.Project && p.Holds(o.Name) }), p)
+			}
+		}
+	}
+	return paths
+}
+
+// countFile adds a file to its shared path, if it is in one.
+func (s *snapshotContent) countFile(declared []backup.Path, node, project, rel string) {
+	holds := func(p backup.Path) bool { return p.Project == project && p.Holds(rel) }
+	for i, p := range slices.Backward(s.paths) {
+		if p.node == node && holds(p.Path) {
+			s.paths[i].files++
+			return
+		}
+	}
+	if i := slices.IndexFunc(declared, holds); i >= 0 {
+		s.paths = append(s.paths, sharedPath{Path: declared[i], node: node, files: 1})
+	}
+}
+
+// listItems accounts for everything in a snapshot.
+func (s snapshotContent) listItems() []snapshotItem {
+	items := []snapshotItem{}
+	for name, app := range s.state.Apps.All() {
+		items = append(items, snapshotItem{Kind: "app", Name: name, State: itemSaved})
+		for _, secret := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
+			items = append(items, snapshotItem{Kind: "secret", Name: secret + " of " + name, State: itemSaved})
+		}
+	}
+	for _, p := range s.paths {
+		items = append(items, snapshotItem{Kind: "shared", Name: p.String(), Node: p.node, State: itemSaved})
+	}
+	for _, gap := range s.Missing {
+		items = append(items, snapshotItem{Kind: "other", Name: gap, State: itemMissing})
+	}
+	return items
+}
+
+// listUnsaved returns the shared paths that had written files when a snapshot was saved, and of which neither it nor the cluster has any.
+func (s snapshotContent) listUnsaved(now spec.DataMap) (gaps []string) {
+	for _, project := range slices.Sorted(maps.Keys(s.Data)) {
+		for _, node := range slices.Sorted(maps.Keys(s.Data[project])) {
+			for _, name := range s.Data[project][node] {
+				b := spec.Bundle{Project: project, SharedPaths: []string{name}}
+				concerns := func(p backup.Path) bool { return p.Project == foldername.Of(project) && b.Overlaps(p.Name) }
+				if slices.ContainsFunc(listSharedPaths(s.state), concerns) && len(now.ServersOf(b)) == 0 &&
+					!slices.ContainsFunc(s.paths, func(p sharedPath) bool { return concerns(p.Path) }) {
+					gaps = append(gaps, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project, name, node))
+				}
+			}
+		}
+	}
+	return gaps
+}

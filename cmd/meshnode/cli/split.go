@@ -1,0 +1,220 @@
+package cli
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/rollout"
+	"meshnode/node/api"
+	"meshnode/node/bundle/backup"
+	"meshnode/node/config/foldername"
+	"meshnode/store/spec"
+)
+
+func splitVerb() verb {
+	return verb{
+		name: "split", args: "<project> [app...]", brief: "separate two projects that were deployed as one",
+		more: []string{
+			"The apps of the other repository, or those that you name, become a project of their own. They",
+			"stop while they get a copy of the shared files that may be theirs. Steps are deleted, because",
+			"they may have the other side's secrets; each project's next deploy brings its own.",
+		},
+		examples: []string{"meshnode split shop", "meshnode split shop blog -project blog"},
+		declare: func(fs *flag.FlagSet) action {
+			f := splitFlags{changeFlags: declareChange(fs)}
+			fs.BoolVar(&f.yes, "yes", false, "do not ask")
+			fs.Func("project", "`name` of the new project (default that of its repository)", func(name string) error {
+				f.project = name
+				return spec.ValidateProject(name)
+			})
+			return func(ctx context.Context, c *console, in input) error {
+				if len(in.args) == 0 || in.after != nil || f.detach {
+					return usagef("name a project, and give no -detach: meshnode split shop")
+				}
+				return f.with(c, func(client *api.Client) error { return f.split(ctx, c, client, in.args[0], in.args[1:]) })
+			}
+		},
+	}
+}
+
+type splitFlags struct {
+	*changeFlags
+	yes     bool
+	project string
+}
+
+func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, name string, chosen []string) error {
+	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
+	if api.IsUnknownRoute(err) || err == nil && !all.Recording {
+		return api.Errorf(api.CodeOutdated, "upgrade and start all servers first", "a server is down, or runs an older version of meshnode")
+	} else if err != nil {
+		return err
+	}
+	p, _ := all.Find(name)
+	for _, app := range append([]string{""}, chosen...) {
+		if !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return app == "" || a.Name == app }) {
+			return api.Errorf(api.CodeNotFound, "see: meshnode status", "there is no project %q%s", name, strings.TrimSuffix(" with "+app, " with "))
+		}
+	}
+	plan, err := project.PlanSplit(p, chosen, f.project, all)
+	if err != nil {
+		return err
+	}
+	c.say("%s keeps %s\n%s gets %s, from %s", name, strings.Join(plan.Stays.Apps, ", "), plan.Leaves.Project,
+		strings.Join(plan.Leaves.Apps, ", "), plan.Leaves.Source.Origins.Latest())
+	for _, step := range plan.Steps {
+		c.say("the step %s is deleted; each project's next deploy brings its own", step)
+	}
+	if !f.yes && c.typed && !c.confirm("Go on?") {
+		c.say("meshnode: nothing was changed")
+		return quiet{exitRefused}
+	}
+	r := f.newRunner(ctx, c, client, wording{})
+	if err := f.moveApps(ctx, c, r, plan); err != nil {
+		return err
+	}
+	if r.Succeeded() {
+		c.say("check the secrets of both projects: a change of %s has reached the apps of both", name)
+	}
+	return f.finish(ctx, c, r)
+}
+
+// moveApps carries a split out. Until its last step it can be repeated.
+func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner, plan project.Split) error {
+	onlyFailures := *f.changeFlags
+	onlyFailures.target = &target{json: true}
+	client, quietly := r.Client, onlyFailures.newRunner(ctx, c, r.Client, wording{})
+	before, err := client.Apps(ctx, slices.Concat(plan.Stays.Apps, plan.Leaves.Apps))
+	if err != nil {
+		return err
+	}
+	var sharing []string
+	for _, name := range plan.Leaves.Apps {
+		if len(before[name].Bundle.SharedPaths) > 0 && !before[name].Stopped {
+			sharing = append(sharing, name)
+		}
+	}
+	quietly.Each(ctx, plan.Steps, rollout.Operation{Send: sendDelete})
+	quietly.Each(ctx, sharing, rollout.Operation{Send: sendStop})
+	if err = errors.New("the split has not begun"); quietly.Succeeded() {
+		err = copyToNewProject(ctx, c, client, plan, before)
+	}
+	if err != nil {
+		r.Each(ctx, sharing, rollout.Operation{Send: restartStopped})
+		return err
+	}
+	have, err := client.Apps(ctx, plan.Leaves.Apps)
+	var apps []spec.App
+	for _, name := range plan.Leaves.Apps {
+		app := before[name].Clone()
+		app.Bundle.Project, app.Order = plan.Leaves.Project, app.Order.Lasting()
+		apps = append(apps, app)
+	}
+	if err == nil {
+		sources := map[string]spec.Source{plan.Stays.Project: plan.Stays.Source}
+		r.Apply(ctx, rollout.NewPlan(rollout.Cluster{Apps: have}, apps, rollout.Options{Start: true, Grouping: rollout.AsOneUnit,
+			Project: plan.Leaves.Project, Source: &plan.Leaves.Source, Splits: true, SkipSteps: true}))
+		if r.Succeeded() {
+			_, err = api.Ask(ctx, client, api.OpRestoreRecords, api.RestoredRecords{Sources: sources})
+		}
+	}
+	return err
+}
+
+// copyToNewProject gives the new project a copy of its shared paths on each server. Of a folder that both sides list, it gets the files that are
+// not older than its first release.
+func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan project.Split, apps api.Apps) error {
+	uses := func(names []string, folder, rel string) bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			b := apps[name].Bundle
+			return foldername.Of(b.Project) == folder && (rel == "" && len(b.SharedPaths) > 0 || b.Overlaps(rel) ||
+				slices.ContainsFunc(b.SharedPaths, func(p string) bool { return backup.Path{Name: p}.Holds(rel) }))
+		})
+	}
+	if !slices.ContainsFunc(plan.Leaves.Apps, func(name string) bool { return len(apps[name].Bundle.SharedPaths) > 0 }) {
+		return nil
+	}
+	from, err := saveTemporary(ctx, client)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	joined, to := firstDeployOf(ctx, client, plan.Leaves.Apps), foldername.Of(plan.Leaves.Project)
+	copies := make(map[string][]backup.Path) // by server
+	for _, p := range from.paths {
+		if uses(plan.Leaves.Apps, p.Project, p.Name) {
+			if copies[p.node] = append(copies[p.node], backup.Path{Project: to, Name: p.Name}); uses(plan.Stays.Apps, p.Project, p.Name) {
+				c.say("warning: both projects have used %s on %s; remove from it, and from shared/%s, what belongs to the other one", p, p.node, to)
+			}
+		}
+	}
+	for node, paths := range copies {
+		result, err := sendShared(ctx, client, node, paths, func(w *backup.Writer) error {
+			_, err := backup.Read(from.reader(), func(h *tar.Header, body io.Reader) error {
+				server, folder, rel, ok := backup.SplitShared(h.Name)
+				isOlder := h.Typeflag != tar.TypeDir && h.ModTime.Before(joined) && uses(plan.Stays.Apps, folder, rel)
+				if !ok || server != node || !uses(plan.Leaves.Apps, folder, rel) || isOlder {
+					return nil
+				}
+				h.Name = path.Join(backup.SharedName(node, to), rel)
+				return w.Add(h, body)
+			})
+			return err
+		})
+		for _, p := range result.Paths {
+			if p.State == backup.Kept || p.State == backup.Failed {
+				err = errors.Join(err, fmt.Errorf("shared/%s/%s on %s: %s", to, p.Name, node, cmp.Or(p.Why, "it has other files; move them away")))
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// saveTemporary saves a snapshot with all shared files, which must be complete.
+func saveTemporary(ctx context.Context, client *api.Client) (*snapshotFile, error) {
+	dir, err := os.MkdirTemp("", "meshnode-split")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir) // the open file stays readable
+	name := filepath.Join(dir, "snapshot")
+	if err := writeSnapshot(name, false, func(to io.Writer) error {
+		content, err := (&snapshotFlags{shared: true}).download(ctx, client, to)
+		if err == nil && len(content.Missing) > 0 {
+			err = fmt.Errorf("the shared files cannot be copied without %s", content.Missing[0])
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return openSnapshot(name)
+}
+
+// firstDeployOf returns when the first of some apps was created; zero if that release is not kept.
+func firstDeployOf(ctx context.Context, client *api.Client, names []string) (first time.Time) {
+	for _, name := range names {
+		list, err := api.Ask(ctx, client, api.OpReleases, api.None{}, name)
+		if err != nil || len(list) == 0 || list[len(list)-1].Release != 1 {
+			return time.Time{}
+		}
+		if since := list[len(list)-1].Since; first.IsZero() || since.Before(first) {
+			first = since
+		}
+	}
+	return first
+}

@@ -1,0 +1,84 @@
+package project
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// outlines reads apps like "migrate web@shop.test". An app called migrate is a step; a site has state.
+func outlines(text string) (apps []api.Outline) {
+	for word := range strings.FieldsSeq(text) {
+		name, host, isSite := strings.Cut(word, "@")
+		app := api.Outline{Name: name, Sites: strings.Fields(host), Program: name, HasState: isSite}
+		if name == "migrate" {
+			app.Kind = api.KindStep
+		}
+		apps = append(apps, app)
+	}
+	return apps
+}
+
+func claimOf(origins, pkg, apps string) Claim {
+	c := Claim{Source: spec.Source{Origins: strings.Fields(origins), Package: pkg}, Apps: outlines(apps)}
+	for _, app := range c.Apps {
+		if c.AllNames = append(c.AllNames, app.Name); c.Source.MainApp == "" && app.Kind == "" {
+			c.Source.MainApp = app.Name
+		}
+	}
+	return c
+}
+
+func TestWhichProjectAFolderIs(t *testing.T) {
+	const repository, same, other = "git.test/team/shop /home/ann/shop", "migrate web@shop.test", "migrate web@blog.test"
+	const plain, apart, doubt = "shop: [migrate web]", "blog: [blog/migrate blog/web]", "-project shop"
+	shop := api.Project{Name: "shop", Recorded: true, Apps: outlines(same), Source: claimOf(repository, "shop", same).Source}
+	named := func(c Claim, name string, byFlag bool) Claim { c.Name, c.ByFlag = name, byFlag; return c }
+	for name, c := range map[string]struct {
+		claim Claim
+		want  string
+	}{
+		"a fresh clone":             {claimOf("git.test/team/shop /ci/1", "shop", same), plain},
+		"a host alias of ssh":       {claimOf("work/22/Team/Shop /ci/1", "shop", other), plain},
+		"an archive without git":    {claimOf("/ci/1", "shop", same), plain},
+		"a fork":                    {claimOf("git.test/ann/shop /ci/1", "shop", same), plain},
+		"a renamed package":         {claimOf(repository, "store", same), plain},
+		"a renamed site":            {claimOf(repository, "shop", "store@shop.test migrate"), "shop: [store migrate] map[store:web]"},
+		"another repository":        {claimOf("git.test/team/blog /ci/1", "", other), apart},
+		"the same folder in CI":     {claimOf("git.test/team/blog /home/ann/shop", "", other), apart},
+		"the same template":         {claimOf("git.test/team/blog /ci/1", "shop", other), apart},
+		"another customer's shop":   {claimOf("git.test/other/shop /ci/blog", "shop", other), apart},
+		"another package":           {claimOf("/ci/1", "@team/blog", "migrate web"), apart},
+		"only a step in common":     {claimOf("/src/blog", "", "migrate blog"), "blog: [blog/migrate blog]"},
+		"a renamed repository":      {claimOf("git.test/team/store /ci/1", "shop", same), doubt},
+		"a copy with another host":  {claimOf("/ci/1", "shop", other), doubt},
+		"other names and hosts":     {claimOf(repository, "shop", "migrate store@store.test"), doubt},
+		"the flag":                  {named(claimOf("git.test/team/store /ci/1", "", other), "shop", true), plain},
+		"the flag for a second one": {named(claimOf(repository, "shop", other), "blog", true), apart},
+		"a key that was copied":     {named(claimOf("git.test/team/blog /ci/1", "", other), "shop", false), doubt},
+		"a key that was added":      {named(claimOf(repository, "shop", same), "store", false), "write project: shop"},
+	} {
+		id, err := Identify(c.claim, api.Projects{Projects: []api.Project{shop}})
+		var names []string
+		for _, app := range c.claim.AllNames {
+			names = append(names, id.NameOf(app))
+		}
+		got := strings.TrimSuffix(fmt.Sprint(id.Project, ": ", names, " ", id.Renamed), " map[]")
+		if err != nil && !strings.Contains(err.Error(), c.want) || err == nil && got != c.want {
+			t.Errorf("%s: got %s, %v; want %s", name, got, err, c.want)
+		}
+	}
+}
+
+func TestFolderThatAnOlderVersionHasLeft(t *testing.T) {
+	all := api.Projects{Folders: []string{"web"}, Recording: true}
+	if id, err := Identify(claimOf("/src/site", "", "web"), all); err != nil || id.Project != "web" {
+		t.Errorf("a folder that says nothing of itself: got %q, %v", id.Project, err)
+	}
+	if _, err := Identify(claimOf("git.test/team/blog", "", "web"), all); err == nil || !strings.Contains(err.Error(), "-project web") {
+		t.Errorf("a repository of another name: got %v", err)
+	}
+}

@@ -1,0 +1,60 @@
+package project
+
+import (
+	"cmp"
+	"slices"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// Split says how a project that an older version has made of two folders comes apart.
+type Split struct {
+	Stays, Leaves Part
+	Steps         []string // they may have either side's files and secrets, so they are deleted
+}
+
+// Part is one side of a Split.
+type Part struct {
+	Project string
+	Source  spec.Source
+	Apps    []string
+}
+
+// PlanSplit lets some apps leave a project: those that are named, or else those of one other origin. name may name their project.
+func PlanSplit(p api.Project, apps []string, name string, all api.Projects) (s Split, err error) {
+	rest := slices.DeleteFunc(slices.Clone(p.Apps), func(a api.Outline) bool { return a.Kind == api.KindStep })
+	isAlike := func(a, b api.Outline) bool { return spec.Origins{a.From}.SharesName(spec.Origins{b.From}) }
+	own := max(slices.IndexFunc(rest, func(a api.Outline) bool { return a.Name == cmp.Or(p.Source.MainApp, p.Name) }), 0)
+	other := slices.IndexFunc(rest, func(a api.Outline) bool { return !isAlike(a, rest[own]) })
+	for _, a := range p.Apps {
+		part := &s.Stays
+		switch {
+		case a.Kind == api.KindStep:
+			s.Steps = append(s.Steps, a.Name)
+			continue
+		case slices.Contains(apps, a.Name), len(apps) == 0 && other >= 0 && isAlike(a, rest[other]):
+			part = &s.Leaves
+		}
+		part.Apps, part.Source.Origins = append(part.Apps, a.Name), part.Source.Origins.With(a.From)
+		if part.Source.Stage = p.Source.Stage; a.Kind == "" && (part.Source.MainApp == "" || a.Name == p.Name) {
+			part.Source.MainApp = a.Name
+		}
+	}
+	if len(s.Stays.Apps) == 0 || len(s.Leaves.Apps) == 0 {
+		return s, api.Errorf(api.CodeInvalid, "name the apps that leave, but not all of them",
+			"nothing tells the apps of %s apart: they come from %s", p.Name, p.Source.Origins.Latest())
+	}
+	s.Leaves.Source.MainApp = cmp.Or(s.Leaves.Source.MainApp, s.Leaves.Apps[0])
+	claim := Claim{Source: s.Leaves.Source}
+	all.Folders, all.Projects = nil, slices.Clone(all.Projects)
+	for i, one := range all.Projects { // the names of these apps are free for their project
+		all.Projects[i].Apps = slices.DeleteFunc(slices.Clone(one.Apps), func(a api.Outline) bool { return slices.Contains(s.Leaves.Apps, a.Name) })
+	}
+	if s.Stays.Project, s.Leaves.Project = p.Name, name; name == "" {
+		s.Leaves.Project, err = claim.chooseName(all)
+	} else if !claim.isFree(name, all) {
+		err = api.Errorf(api.CodeConflict, "give another name with -project", "the name %s is taken", name)
+	}
+	return s, err
+}

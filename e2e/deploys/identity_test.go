@@ -1,0 +1,121 @@
+package deploys
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+)
+
+// siteOf is the entry of a site with uploads.
+func siteOf(name, host, more string) string {
+	return strings.TrimSuffix("name: "+name+", script: server.js, hosts: ["+host+"], tls: off, own_port: false, shared_paths: [uploads], "+
+		"rollout: { watch: 100ms }, "+more, ", ")
+}
+
+// cloneOf writes a project that comes from a repository.
+func cloneOf(p *project.Project, repository string, apps ...string) *project.Project {
+	clone := project.New(p.T, p.Lab, p.N, apps...)
+	clone.Write(".git/config", "[remote \"origin\"]\nurl = https://git.test/team/"+repository+".git\n")
+	return clone
+}
+
+func expectCode(t *testing.T, r lab.Result, code int, texts ...string) {
+	t.Helper()
+	if r.Code != code {
+		t.Fatalf("exit code %d, want %d\n%s%s", r.Code, code, r.Out, r.Err)
+	}
+	project.ExpectText(t, r, texts...)
+}
+
+func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
+	p, _ := newProject(t, 1, shopApp)
+	shop := cloneOf(p, "shop", project.Migration, siteOf("web", "shop.test", "secret_env: { GREETING: ' shop' }"))
+	blog := cloneOf(p, "blog", project.Migration, siteOf("web", "shop.test", "secret_env: { GREETING: ' blog' }"))
+	shop.Release("1", 0, "-settle", "0")
+	expectSite(shop, "shop.test", "/write", "1 shop")
+	project.ExpectText(t, blog.Release("1", 2), "-project shop")
+	project.ExpectText(t, blog.Release("1", 2, "-project", "blog"), "the host shop.test belongs to web of the project shop")
+	blog.Apps(project.Migration, siteOf("web", "blog.test", "secret_env: { GREETING: ' blog' }"))
+	project.ExpectText(t, blog.Release("2", 0, "-settle", "0"), "is called blog/migrate")
+	expectSite(blog, "blog.test", "/uploads", "[]")
+
+	expectCode(t, p.N.Run("reload", "migrate"), 1, "blog/migrate, shop/migrate")
+	p.N.Must("reload", "shop/migrate")
+	shop.ExpectRuns("1 1")
+	blog.ExpectRuns("2")
+	p.N.Must("delete", filepath.Join(blog.Dir, "meshnode.yaml"))
+	expectSite(shop, "shop.test", "/", "1 shop")
+
+	renamed := cloneOf(p, "shop", siteOf("store", "shop.test", "secret_env: [GREETING]"), project.Migration)
+	project.ExpectText(t, renamed.Release("3", 0, "-settle", "0"), "store replaces web", "web: is replaced and stopped")
+	expectSite(shop, "shop.test", "/", "3 shop")
+	expectSite(shop, "shop.test", "/uploads", "[photo]")
+	p.N.Must("rollback", "shop")
+	expectSite(shop, "shop.test", "/", "1 shop")
+}
+
+// The last release puts a second repository with a step of the same name into the first one's project.
+func TestMergedProjectsAreSplit(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	old, l := lab.Release(t, fixture.LastRelease()), lab.New(t, 1)
+	n := l.Host(1).Prepare()
+	n.Program = old
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	p := project.New(t, l, n, shopApp)
+	shop := cloneOf(p, "shop", project.Migration, siteOf("shop", "shop.test", ""))
+	blog := cloneOf(p, "blog", project.Migration, siteOf("blog", "blog.test", ""))
+	expectCode(t, n.RunIn(shop.Dir, old, "deploy", "-settle", "0"), 0)
+	invoice := fixture.WriteFile(t, filepath.Join(n.Dir, "shared/shop/uploads/invoice"), "x")
+	if err := os.Chtimes(invoice, time.Now(), time.Now().Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	expectCode(t, n.RunIn(blog.Dir, old, "deploy", "-settle", "0"), 0)
+	expectSite(blog, "blog.test", "/write", "1")
+	expectSite(blog, "blog.test", "/uploads", "[invoice,photo]")
+	n.Must("upgrade", lab.Binary(t))
+
+	project.ExpectText(t, shop.Release("2", 2), "meshnode split shop")
+	project.ExpectText(t, n.Must("split", "shop"), "blog gets blog", "the step migrate is deleted")
+	expectSite(blog, "blog.test", "/uploads", "[photo]")
+	shop.Release("2", 0)
+	expectCode(t, n.RunIn(blog.Dir, old, "deploy"), 2, "keeps projects apart")
+	blog.Release("3", 0)
+	shop.ExpectRuns("1 2")
+	blog.ExpectRuns("1 3")
+	expectSite(shop, "shop.test", "/uploads", "[invoice,photo]")
+	n.Must("rollback", "blog", "1")
+	expectSite(blog, "blog.test", "/uploads", "[photo]")
+}
+
+func TestLastStepIsAStepAndHungStepIsNamed(t *testing.T) {
+	p, _ := newProject(t, 1, shopApp, project.Migration)
+	p.Release("1", 0, "-settle", "0")
+	p.N.Must("reload", "all")
+	p.ExpectRuns("1")
+
+	p.HoldStep()
+	project.ExpectText(t, p.Release("2", 1, "-wait", "3s", "-settle", "0"), "meshnode stop migrate")
+	p.AwaitRun("2")
+	project.ExpectText(t, p.Release("3", 2), "meshnode stop migrate")
+	project.ExpectText(t, p.N.Must("rollback", "shop"), "meshnode stop migrate")
+	project.ExpectText(t, p.Release("3", 1, "-wait", "3s", "-settle", "0"), "the former run of release 2 on h1 has not ended")
+	p.ExpectRuns("1 2")
+}
+
+func TestStageRunsNoStepWithASecretOfProduction(t *testing.T) {
+	p, _ := newProject(t, 1, project.Migration+", secret_env: { DB: 'postgres://db/shop' }", siteOf("shop", "shop.test", ""))
+	p.Release("1", 0, "-settle", "0")
+	project.ExpectText(t, p.Release("2", 2, "-stage", "pr-7"), "the same DB as migrate", "-same-secrets")
+	p.ExpectRuns("1")
+	p.Release("3", 0, "-stage", "pr-7", "-same-secrets", "-settle", "0")
+	expectCode(t, p.N.Run("reload", "migrate-pr-7"), 2, "-same-secrets")
+	p.ExpectRuns("1 3")
+}

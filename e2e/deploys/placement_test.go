@@ -1,0 +1,100 @@
+package deploys
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab"
+	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
+)
+
+func TestAppStaysWithItsFiles(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 2)
+	p := project.New(t, l, newServers(l, 1, 1)[0], project.Migration, siteOf("shop", "shop.test", ""), mailerApp)
+	p.Write("uploads/logo", "it comes with each release")
+	p.Release("1", 0, "-settle", "0")
+	expectSite(p, "shop.test", "/write", "1")
+	l.Host(2).Start("-join", p.N.IP+":7946").Voters(30*time.Second, 2, 1)
+	p.Release("2", 0)
+
+	p.Apps(project.Migration, siteOf("shop", "shop.test", "total: 1"), mailerApp)
+	project.ExpectText(t, p.Release("3", 0), "shop is pinned: it stays on h1, where its shared files are")
+	expectSite(p, "shop.test", "/uploads", "[logo,photo]")
+	p.Apps(project.Migration, siteOf("shop", "shop.test", "total: 1, on: { node: h2 }"), mailerApp)
+	project.ExpectText(t, p.Release("4", 2), "its files (uploads) on h1 would stay behind", "-leave-files")
+	expectSite(p, "shop.test", "/", "3")
+	project.ExpectText(t, p.Release("4", 0, "-leave-files"), "shop leaves h1")
+	expectSite(p, "shop.test", "/uploads", "[logo]")
+}
+
+// The record outlasts the app, and counts while its server is down.
+func TestNewAppWaitsForTheServerWithItsFiles(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 2)
+	nodes := newServers(l, 1, 2)
+	p := project.New(t, l, nodes[0], siteOf("shop", "shop.test", "total: 1, on: { node: h2 }"))
+	p.Release("1", 0, "-settle", "0")
+	before, err := p.N.Status()
+	expectSite(p, "shop.test", "/write", "1")
+	lab.Eventually(t, time.Minute, func() error {
+		if now, failed := p.N.Status(); err != nil || now.Index <= before.Index {
+			return errors.Join(err, failed, errors.New("h2 has recorded nothing"))
+		}
+		return nil
+	})
+	p.N.Must("delete", "shop")
+	nodes[1].Kill()
+	suite.AwaitOutput(t, p.N, "failed", "members")
+	p.Apps(siteOf("shop", "shop.test", "total: 1"))
+	project.ExpectText(t, p.Release("2", 2), "its files (uploads) are on h2, which is down")
+}
+
+// The shared folder is another disk, and uploads a link to a third place.
+func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l, dir := lab.New(t, 1), t.TempDir()
+	n := l.Host(1).Prepare()
+	l.MountMemory(filepath.Join(n.Dir, "shared"), 20)
+	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
+	p := project.New(t, l, n, siteOf("shop", "shop.test", "secret_env: { GREETING: sesame }"))
+	p.Write("uploads/logo", "it comes with each release")
+	p.Release("1", 0, "-settle", "0")
+	home, volume, file := filepath.Join(n.Dir, "shared/shop/uploads"), filepath.Join(dir, "volume"), filepath.Join(dir, "backup")
+	if err := errors.Join(os.Rename(home, home+".former"), os.Mkdir(volume, 0o755), os.Symlink(volume, home)); err != nil {
+		t.Fatal(err)
+	}
+	expectSite(p, "shop.test", "/write", "1sesame")
+	project.ExpectText(t, n.Must("snapshot", "save", "-shared", file), "saved: shared/shop/uploads on h1, 1 file")
+	if err := os.RemoveAll(volume); err != nil {
+		t.Fatal(err)
+	}
+	expectCode(t, n.Run("snapshot", "save", "-shared", "-force", file), 1, "lacks shared/h1/shop/uploads", "backup.incomplete")
+	if err := errors.Join(os.Remove(home), os.Rename(home+".former", home)); err != nil { // as after a new disk
+		t.Fatal(err)
+	}
+
+	key, err := os.ReadFile(filepath.Join(n.Dir, "cluster.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Must("key", "rotate")
+	n.Must("start", "-n", "later", "-settle", "0", "sleep", "--", "1d")
+	expectCode(t, n.Run("snapshot", "restore", "-yes", file), 2, "nothing was changed", "-key-file")
+	n.Must("describe", "later")
+	restore := []string{"restore", "-yes", "-key-file", fixture.WriteFile(t, filepath.Join(dir, "key"), string(key)), file}
+	project.ExpectText(t, n.Must("snapshot", restore...), "restored: shared/shop/uploads on h1", "later: deleted")
+	expectSite(p, "shop.test", "/uploads", "[logo,photo]")
+	expectSite(p, "shop.test", "/", "1sesame")
+	fixture.WriteFile(t, filepath.Join(home, "photo"), "a later one")
+	expectCode(t, n.Run("snapshot", restore...), 1, "missing: shared/shop/uploads on h1 has other files")
+}

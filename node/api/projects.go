@@ -1,0 +1,161 @@
+package api
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"meshnode/store/spec"
+)
+
+// Projects is what a command needs to tell projects apart, and to keep apps with their files.
+type Projects struct {
+	// Projects are sorted by name. Deleted ones are among them while a server has their shared folder.
+	Projects []Project `json:"projects"`
+	// InPlace are the apps that were not deployed.
+	InPlace []Outline `json:"in_place,omitempty"`
+	// Folders are the shared folders that any server has, by their names on the disk.
+	Folders []string `json:"folders,omitempty"`
+	// Data has what the servers say now, and the cluster's record of those that do not answer.
+	Data spec.DataMap `json:"data,omitempty"`
+	// Recording is false while a server cannot read the records of projects.
+	Recording bool `json:"recording"`
+}
+
+// Project is one of Projects.
+type Project struct {
+	Name string `json:"name"`
+	// Source is the record, or else only the origins of the apps' releases.
+	Source   spec.Source `json:"source"`
+	Recorded bool        `json:"recorded,omitempty"`
+	Apps     []Outline   `json:"apps,omitempty"`
+}
+
+// Outline is what an app is recognized by, also under another name.
+type Outline struct {
+	Name    string `json:"name"`
+	From    string `json:"from,omitempty"`   // the origin of its files
+	Folder  string `json:"folder,omitempty"` // its Bundle.Project
+	Kind    string `json:"kind,omitempty"`   // KindStep, KindJob, or empty
+	Stopped bool   `json:"stopped,omitempty"`
+	// Sites are its hosts, each with its paths. Ports are its client addresses, if it is no site.
+	Sites []string `json:"sites,omitempty"`
+	Ports []string `json:"ports,omitempty"`
+	// HostsByFlag says that a flag has set the hosts, so the app file may name others.
+	HostsByFlag bool `json:"hosts_by_flag,omitempty"`
+	// Program is a checksum of its command without folders.
+	Program string `json:"program,omitempty"`
+	// HasState says that it has shared paths or secrets.
+	HasState bool `json:"has_state,omitempty"`
+}
+
+// Kinds of an Outline.
+const (
+	KindStep = "step"
+	KindJob  = "job"
+)
+
+// OutlineOf returns the outline of an app, without its origin.
+func OutlineOf(app spec.App) Outline {
+	o := Outline{Name: app.Name, Folder: app.Bundle.Project, Stopped: app.Stopped,
+		HostsByFlag: slices.Contains(app.Overrides(), spec.HostsOverride), HasState: len(app.Bundle.SharedPaths)+len(app.Secrets()) > 0}
+	if app.Stopped = false; app.Job() {
+		o.Kind = KindJob
+	} else if app.LooksLikeStep() && len(app.Learned) == 0 {
+		o.Kind = KindStep
+	}
+	for _, host := range app.Web.Hosts {
+		o.Sites = append(o.Sites, strings.ToLower(host)+strings.Join(app.Web.Paths, ","))
+	}
+	if port := app.Env["PORT"]; len(o.Sites) == 0 && len(app.Listen) == 0 && port != "" && strings.Trim(port, "0123456789") == "" {
+		o.Ports = []string{":" + port}
+	} else if len(o.Sites) == 0 {
+		o.Ports = app.Listen
+	}
+	sum := sha256.New()
+	for _, word := range app.Command {
+		fmt.Fprintln(sum, path.Base(word))
+	}
+	o.Program = fmt.Sprintf("%x", sum.Sum(nil)[:8])
+	return o
+}
+
+// Find returns a project by its name.
+func (p Projects) Find(name string) (Project, bool) {
+	if i := slices.IndexFunc(p.Projects, func(one Project) bool { return one.Name == name }); i >= 0 {
+		return p.Projects[i], true
+	}
+	return Project{}, false
+}
+
+// ListProjects returns the projects of a configuration, deleted ones included. originOf names where a bundle was packed; empty if that is
+// unknown.
+func ListProjects(c *spec.Cluster, originOf func(spec.Bundle) string) (out Projects) {
+	apps, all := maps.Collect(c.Apps.All()), make(map[string]*Project)
+	for _, d := range c.Deployments {
+		for _, item := range d.Items {
+			if _, exists := apps[item.App]; !exists && item.Want != nil && item.State == spec.Waiting {
+				coming := *item.Want
+				coming.Project = d.Project
+				apps[item.App] = coming
+			}
+		}
+	}
+	for name, source := range c.Sources {
+		all[name] = &Project{Name: name, Source: source, Recorded: true}
+	}
+	for _, name := range slices.Sorted(maps.Keys(apps)) {
+		app, o := apps[name], OutlineOf(apps[name])
+		if app.ProjectName() == "" {
+			o.From = app.Dir
+			out.InPlace = append(out.InPlace, o)
+			continue
+		}
+		p := cmp.Or(all[app.ProjectName()], &Project{Name: app.ProjectName()})
+		o.From = originOf(app.Bundle)
+		if all[p.Name], p.Apps = p, append(p.Apps, o); p.Recorded {
+			continue
+		}
+		for _, past := range c.History[name] {
+			if past.Refused == "" {
+				p.Source.Origins = p.Source.Origins.With(originOf(past.App.Bundle))
+			}
+		}
+		p.Source.Origins, p.Source.Stage = p.Source.Origins.With(o.From), cmp.Or(p.Source.Stage, app.Stage())
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		out.Projects = append(out.Projects, *all[name])
+	}
+	return out
+}
+
+// CurrentData returns the recorded places of written files, corrected by the servers that have reported theirs. Those that are no members
+// are left out.
+func CurrentData(recorded spec.DataMap, all map[string]LocalStatus, members []string) spec.DataMap {
+	out := spec.DataMap{}
+	add := func(project, node string, paths []string) {
+		if out[project] == nil {
+			out[project] = make(map[string][]string)
+		}
+		out[project][node] = paths
+	}
+	for project, servers := range recorded {
+		for node, paths := range servers {
+			if slices.Contains(members, node) && all[node].Data == nil {
+				add(project, node, paths)
+			}
+		}
+	}
+	for node, l := range all {
+		for project, paths := range l.Data {
+			if slices.Contains(members, node) {
+				add(project, node, paths)
+			}
+		}
+	}
+	return out
+}
