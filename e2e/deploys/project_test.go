@@ -259,8 +259,9 @@ func TestSharedFoldersStayWhereTheyAre(t *testing.T) {
 
 	p.Apps(mailerApp+uploads, shopApp+uploads)
 	p.Deploy(0, "-only", "mailer")
-	project.ExpectText(t, p.Release("2", 0), "each keeps its own uploads")
+	p.Release("2", 0)
 	p.ExpectAnswer(3000, "/uploads", "[photo]")
+	p.ExpectAnswer(3001, "/uploads", "[photo]")
 	p.N.Must("delete", "all")
 	p.Apps(strings.Replace(mailerApp, "mailer", "first", 1), shopApp+uploads)
 	p.Deploy(0)

@@ -85,7 +85,8 @@ func (c *tenantCluster) Deploy(f tenants.Folder) (string, bool) {
 	if f.Node != "" {
 		site += ", on: { node: " + f.Node + " }"
 	}
-	apps := []string{"name: migrate, script: migrate.sh, total: 1, autorestart: false", site, "name: " + f.Worker + ", script: worker.sh, total: 1"}
+	apps := []string{"name: migrate, script: migrate.sh, total: 1, autorestart: false", site,
+		"name: " + f.Worker + ", script: worker.sh, total: 1"}
 	if f.WorkerFirst {
 		slices.Reverse(apps)
 	}
@@ -121,7 +122,8 @@ func (c *tenantCluster) workersOf(app string) (folders, variables []string) {
 	for _, w := range workers {
 		if w.App == app && w.Status == api.WorkerReady {
 			environ, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", w.PID)) // a step may have ended
-			folders, variables = append(folders, fmt.Sprintf("/proc/%d/cwd", w.PID)), append(variables, strings.Split(string(environ), "\x00")...)
+			folders, variables = append(folders, fmt.Sprintf("/proc/%d/cwd", w.PID)),
+				append(variables, strings.Split(string(environ), "\x00")...)
 		}
 	}
 	return folders, variables

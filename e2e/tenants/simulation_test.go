@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/mesh/mux"
@@ -118,7 +119,7 @@ func describe(f Folder) (apps []spec.App) {
 
 func (c *simulation) Deploy(f Folder) (string, bool) {
 	apps, folder := describe(f), fmt.Sprint("/ci/", f.Clone, "/work")
-	claim := project.Claim{AllNames: spec.NamesOf(apps),
+	claim := identity.Claim{AllNames: spec.NamesOf(apps),
 		Source: spec.Source{Origins: spec.Origins{"git.test/team/" + f.Name, folder}, Stage: f.Stage}}
 	if f.Name == "wiki" {
 		claim.Source.Origins, claim.Source.Package = spec.Origins{folder}, f.Name
@@ -128,7 +129,7 @@ func (c *simulation) Deploy(f Folder) (string, bool) {
 	for _, app := range apps {
 		claim.Apps = append(claim.Apps, api.OutlineOf(app))
 	}
-	id, err := project.Identify(claim, c.projects())
+	id, err := identity.Identify(claim, c.projects())
 	if err != nil {
 		return err.Error(), false
 	}

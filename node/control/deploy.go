@@ -90,7 +90,8 @@ func warnOfSeparateFolders(apps []spec.App) (notes []string) {
 			if other, shared := first[path]; !shared {
 				first[path] = app
 			} else if other.Bundle.Project != app.Bundle.Project {
-				notes = append(notes, fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and shared/%s",
+				notes = append(notes, fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and "+
+					"shared/%s",
 					other.Name, app.Name, path, other.Bundle.Project, app.Bundle.Project))
 			}
 		}

@@ -70,6 +70,12 @@ func TestDeploymentNotes(t *testing.T) {
 	if len(notes) != 1 || notes[0][:4] != "all " {
 		t.Errorf("got %q, want one note about all", notes)
 	}
+	apart := []spec.App{{Name: "web"}, {Name: "mailer"}}
+	for i, app := range apart {
+		apart[i].Bundle = spec.Bundle{Project: app.Name, SharedPaths: []string{"uploads"}}
+	}
+	equal(t, "notes", warnOfSeparateFolders(apart),
+		[]string{"web and mailer were first deployed apart, so each keeps its own uploads: in shared/web and shared/mailer"})
 	running, stopped := spec.App{Name: "web"}, spec.App{Name: "web", Stopped: true}
 	equal(t, "notes", rollbackNotes(running, stopped), []string{"web came with the last deployment, and is stopped"})
 	equal(t, "notes", rollbackNotes(stopped, stopped), nil)

@@ -30,7 +30,8 @@ func (c *apps) checkStageSecrets(d spec.Deployment, state *spec.Cluster) error {
 			}
 			if names := c.keys.CommonSecrets(*item.Want, *other); len(names) > 0 {
 				return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
-					"%s would run with the same %s as %s in production, so nothing was changed", item.App, strings.Join(names, ", "), other.Name)
+					"%s would run with the same %s as %s in production, so nothing was changed", item.App, strings.Join(names, ", "),
+					other.Name)
 			}
 		}
 	}

@@ -81,7 +81,8 @@ type fileApps struct {
 func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps, o rollout.Options) (rollout.Plan, error) {
 	have, err := existing(ctx, client, f.apps)
 	if err == nil {
-		err = errors.Join(refuseDeployed(f.apps, have), project.RefuseElsewhere(f.apps, have, f.guessed), remember(c, f.apps, have, f.flags))
+		err = errors.Join(refuseDeployed(f.apps, have), project.RefuseElsewhere(f.apps, have, f.guessed),
+			remember(c, f.apps, have, f.flags))
 	}
 	if err == nil {
 		err = warnOfApps(ctx, c, client, f.apps, appOrigin{fromFile: true})

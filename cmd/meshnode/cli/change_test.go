@@ -102,7 +102,8 @@ func TestBadEnds(t *testing.T) {
 		outcome string
 		says    string
 	}{
-		{"rolled back", api.NodeProgress{Node: "b", Want: 1, Release: 2, State: api.StateFailed, Error: "not ready within 30s"}, exitRefused, rollout.RolledBack,
+		{"rolled back", api.NodeProgress{Node: "b", Want: 1, Release: 2, State: api.StateFailed, Error: "not ready within 30s"},
+			exitRefused, rollout.RolledBack,
 			"api on b: failed: not ready within 30s\nmeshnode: api: release 3 is refused, release 2 goes on (b: not ready within 30s)\n"},
 		{"nothing runs", api.NodeProgress{Node: "b", Want: 1, State: api.StateFailed, Error: "exit code 1"}, exitFailed, rollout.Failed,
 			"api on b: failed: exit code 1\nmeshnode: api: does not run (b: exit code 1); look with: meshnode logs api\n"},
@@ -226,7 +227,8 @@ func TestRefusedRelease(t *testing.T) {
 	term = online(t, &fakeNode{progress: steps[2:]})
 	term.run(t, "reload api -json")
 	var got []rollout.Outcome
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got[0].Outcome != rollout.RolledBack || cmp.Diff(refusal, got[0].Refused) != "" {
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got[0].Outcome != rollout.RolledBack ||
+		cmp.Diff(refusal, got[0].Refused) != "" {
 		t.Errorf("%v %+v", err, got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -80,7 +81,7 @@ type deployFlags struct {
 	shared                 []string
 	dryRun                 bool
 	project                string // of -project
-	id                     identity
+	id                     folderProject
 	allowProductionSecrets *bool
 	server                 serverBuild
 	unshared               bool // unshared: shared is all there is to be.
@@ -149,7 +150,9 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 }
 
 // releaseApps returns the project's apps as they run on the packed files, and prints the warnings about them.
-func (f *deployFlags) releaseApps(ctx context.Context, c *console, client *api.Client, p *project.Project, made spec.Bundle) (apps []spec.App) {
+func (f *deployFlags) releaseApps(ctx context.Context, c *console, client *api.Client, p *project.Project, made spec.Bundle) (
+	apps []spec.App,
+) {
 	stage, needsNoPin := f.file.cluster.Stage, p.ShareWithSteps()
 	for _, app := range p.Apps {
 		p.WarnOfStandalone(app)
@@ -175,7 +178,9 @@ func (f *deployFlags) releaseApps(ctx context.Context, c *console, client *api.C
 }
 
 // planRelease returns the plan of a deploy.
-func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) (rollout.Plan, error) {
+func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) (
+	rollout.Plan, error,
+) {
 	o := rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: f.id.Project, Canary: f.canary.servers, Share: f.canary.share,
 		LeaveFiles: f.leaveFiles}
 	if f.id.current {
@@ -185,13 +190,14 @@ func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.C
 	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
 		return rollout.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
 	}
-	left := f.id.Identity
+	left := f.id.Decision
 	if !o.StopsRenamed {
 		left.Renamed = nil
 	}
 	if p.File != "" && f.file.only == "" {
-		for _, name := range project.ListLeftApps(left, f.id.cluster) {
-			c.say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", name, api.Word(name))
+		for _, name := range identity.ListLeftApps(left, f.id.cluster) {
+			c.say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", name,
+				api.Word(name))
 		}
 	}
 	have := api.Apps{}

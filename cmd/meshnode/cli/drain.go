@@ -146,7 +146,8 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 		}
 		switch {
 		case !runs:
-		case slices.ContainsFunc(app.Step.Runs, func(r spec.StepRun) bool { return r.Node == node && !r.Ended }) && app.Step.State == spec.Running:
+		case slices.ContainsFunc(app.Step.Runs, func(r spec.StepRun) bool { return r.Node == node && !r.Ended }) &&
+			app.Step.State == spec.Running:
 			losses = append(losses, fmt.Sprintf("the step %s is running on %s, and would be ended in the middle", name, node))
 		case app.Placement.Pinned:
 			losses = append(losses, fmt.Sprintf("%s is pinned to %s, where its data is, and does not move to another server", name, node))

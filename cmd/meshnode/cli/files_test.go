@@ -92,7 +92,8 @@ func TestStartFileAgain(t *testing.T) {
 	term.expect(t, "apply eco.json -only api", exitDone, "api: unchanged\n", "")
 	term.run(t, "apply eco.json -only api -json")
 	var got []rollout.Outcome
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Outcome != rollout.Unchanged || got[0].Release != 4 {
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Outcome != rollout.Unchanged ||
+		got[0].Release != 4 {
 		t.Errorf("%v %+v", err, got)
 	}
 	if len(f.asked) > 0 {
@@ -198,7 +199,8 @@ func TestPlan(t *testing.T) {
 	}
 	term.run(t, "plan eco.json -json -only api")
 	var got []rollout.Change
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Action != rollout.ActionChange || !got[0].Renewed {
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Action != rollout.ActionChange ||
+		!got[0].Renewed {
 		t.Errorf("%v %+v", err, got)
 	}
 	a := apiApp(term)

@@ -10,16 +10,17 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
 )
 
-// identity is the project that a command is about.
-type identity struct {
-	project.Identity
-	original project.Identity // for a stage: the project of which it is the copy
+// folderProject is the project that a command is about.
+type folderProject struct {
+	identity.Decision
+	original identity.Decision // for a stage: the project of which it is the copy
 	cluster  api.Projects
 	current  bool // the server knows sources and renamed apps
 }
@@ -34,23 +35,23 @@ type folderApps struct {
 }
 
 // identify asks which project a folder is.
-func identify(ctx context.Context, client *api.Client, f folderApps) (id identity, err error) {
+func identify(ctx context.Context, client *api.Client, f folderApps) (id folderProject, err error) {
 	plain, staged := f.claim(""), f.claim(f.source.Stage)
-	if id.cluster, id.current, err = project.AskProjects(ctx, client, slices.Concat(plain.AllNames, staged.AllNames)); err != nil {
+	if id.cluster, id.current, err = identity.AskProjects(ctx, client, slices.Concat(plain.AllNames, staged.AllNames)); err != nil {
 		return id, err
 	}
 	if f.source.Stage != "" {
-		if id.original, err = project.Identify(plain, id.cluster); err == nil && !id.original.IsNew {
+		if id.original, err = identity.Identify(plain, id.cluster); err == nil && !id.original.IsNew {
 			staged.Original = id.original.Project
 		}
 	}
-	id.Identity, err = project.Identify(staged, id.cluster)
+	id.Decision, err = identity.Identify(staged, id.cluster)
 	return id, err
 }
 
 // claim is what the folder says of itself in a stage.
-func (f folderApps) claim(stage string) project.Claim {
-	c := project.Claim{ByFlag: f.byFlag, Source: f.source}
+func (f folderApps) claim(stage string) identity.Claim {
+	c := identity.Claim{ByFlag: f.byFlag, Source: f.source}
 	if f.name != "" {
 		c.Name = appfile.StagedName(f.name, stage)
 	}
@@ -74,7 +75,7 @@ func (f *fileFlags) describeFile(dir, file string, apps []spec.App) folderApps {
 	if slices.Contains(appfile.Names(), strings.ToLower(name)) || file == "-" {
 		name = ""
 	}
-	return folderApps{source: project.ReadSource(dir, name, f.cluster.Stage), apps: apps, allNames: f.header.Names, name: f.header.Project}
+	return folderApps{source: identity.ReadSource(dir, name, f.cluster.Stage), apps: apps, allNames: f.header.Names, name: f.header.Project}
 }
 
 // loadAsProject reads the app file, and decides which project it is. A file is read with what the cluster remembers of its apps, such as
@@ -97,7 +98,8 @@ func (f *deployFlags) loadAsProject(ctx context.Context, c *console, client *api
 	for name, inCluster := range f.id.Names {
 		aliases[cmp.Or(f.id.Renamed[inCluster], inCluster)] = name
 	}
-	if unread != nil || err != nil || !slices.ContainsFunc(slices.Collect(maps.Keys(aliases)), func(n string) bool { return aliases[n] != n }) {
+	if unread != nil || err != nil || !slices.ContainsFunc(slices.Collect(maps.Keys(aliases)),
+		func(n string) bool { return aliases[n] != n }) {
 		_, _ = said.WriteTo(c.errs) // as with say
 		return apps, unread, err
 	}
@@ -109,16 +111,19 @@ func (f *deployFlags) loadAsProject(ctx context.Context, c *console, client *api
 
 // identifyScript decides which project a folder without an app file is. Its one app gets no other name unless -project asks for that.
 func (f *deployFlags) identifyScript(ctx context.Context, c *console, client *api.Client, name string) (err error) {
-	source := project.ReadSource(c.dir, spec.NoFile, f.file.cluster.Stage)
-	f.id, err = identify(ctx, client, f.withProjectFlag(folderApps{source: source, apps: []spec.App{{Name: name}}, allNames: []string{name}}))
+	source := identity.ReadSource(c.dir, spec.NoFile, f.file.cluster.Stage)
+	f.id, err = identify(ctx, client, f.withProjectFlag(folderApps{source: source, apps: []spec.App{{Name: name}},
+		allNames: []string{name}}))
 	name = appfile.StagedName(name, source.Stage)
 	if err != nil || f.project != "" || !f.id.IsNew || f.id.NameOf(name) == name {
 		return err
 	}
 	for _, p := range f.id.cluster.Projects {
 		if slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Name == name }) {
-			return api.Errorf(api.CodeConflict, "to have both, give this one another -name, or a -project of its own; to replace the other one: "+
-				"-project "+api.Word(p.Name), "there is an app %s already, from %s, and this one comes from %s", name, p.Source.Origins.Latest(),
+			return api.Errorf(api.CodeConflict, "to have both, give this one another -name, or a -project of its own; to replace the "+
+				"other one: "+
+				"-project "+api.Word(p.Name), "there is an app %s already, from %s, and this one comes from %s", name,
+				p.Source.Origins.Latest(),
 				source.Origins.Latest())
 		}
 	}
@@ -143,12 +148,12 @@ func (f *deployFlags) useClusterNames(apps []spec.App) {
 }
 
 // originalOf returns the app of which one in a stage is the copy.
-func (id identity) originalOf(app, stage string) string {
+func (id folderProject) originalOf(app, stage string) string {
 	return id.original.NameOf(strings.TrimSuffix(spec.ShortName(id.Project, app), "-"+stage))
 }
 
 // announce says what the operator may not expect of a project's names.
-func (id identity) announce(c *console, apps []spec.App, have api.Apps) {
+func (id folderProject) announce(c *console, apps []spec.App, have api.Apps) {
 	for _, note := range id.Notes {
 		c.say("%s", note)
 	}
@@ -173,14 +178,15 @@ func (f *fileFlags) resolveFile(ctx context.Context, c *console, client *api.Cli
 		return nil, err
 	}
 	folder := bare.describeFile(filepath.Dir(c.path(file)), file, apps)
-	all, _, err := project.AskProjects(ctx, client, folder.allNames)
+	all, _, err := identity.AskProjects(ctx, client, folder.allNames)
 	if err != nil {
 		return nil, err
 	}
 	all.Folders = nil // no project begins here
-	id, err := project.Identify(folder.claim(""), all)
+	id, err := identity.Identify(folder.claim(""), all)
 	if err != nil {
-		return nil, api.Errorf(api.CodeConflict, "name the apps instead; see: meshnode status", "it is not certain which project %s is", file)
+		return nil, api.Errorf(api.CodeConflict, "name the apps instead; see: meshnode status", "it is not certain which project %s is",
+			file)
 	}
 	words := spec.NamesOf(apps)
 	for i, name := range words {

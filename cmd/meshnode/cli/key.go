@@ -55,6 +55,7 @@ func (t *target) rotate(ctx context.Context, c *console, client *api.Client, for
 	if len(r.Operators) > 0 {
 		text += "; to be given another certificate: " + strings.Join(r.Operators, ", ")
 	}
-	c.say("keep a copy of the new key, cluster.key in a server's data folder: later backups need it. Keep the former one for earlier backups")
+	c.say("keep a copy of the new key, cluster.key in a server's data folder: later backups need it. Keep the former one for earlier " +
+		"backups")
 	return c.print("%s", text)
 }

@@ -178,7 +178,8 @@ func TestOneCopyStays(t *testing.T) {
 		pinned bool
 		said   string
 	}{
-		{"-total 1 -shared data", true, "it stays on its server"}, {"-max-restarts 3", true, ""}, {"-pinned=false", false, "may move to a server that has none"},
+		{"-total 1 -shared data", true, "it stays on its server"}, {"-max-restarts 3", true, ""},
+		{"-pinned=false", false, "may move to a server that has none"},
 		{"-max-restarts 4", false, "may move"}, {"-pinned", true, ""}, {"-total 2", true, ""}, {"-total 1 -shared ''", true, "data is no shared path"},
 	} {
 		laid(t, term.dir, map[string]string{"server.js": strings.Repeat("x", i+1)})

@@ -211,7 +211,8 @@ func (f *deployFlags) former(ctx context.Context, c *console, client *api.Client
 	if from, err = api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); err != nil {
 		return old, from, err
 	}
-	if f.app.Name() == "" && f.project == "" && !from.IsFrom(project.Origin(c.dir)) && !(old.Bundle.IsZero() && project.Related(old.Dir, c.dir)) {
+	if f.app.Name() == "" && f.project == "" && !from.IsFrom(project.Origin(c.dir)) &&
+		!(old.Bundle.IsZero() && project.Related(old.Dir, c.dir)) {
 		return old, from, project.NameTaken(old.Name, cmp.Or(from.From, old.Dir), project.Origin(c.dir))
 	}
 	if !known {

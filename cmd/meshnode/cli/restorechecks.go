@@ -89,7 +89,8 @@ func checkFolders(from snapshotContent, now api.Projects) error {
 	for _, name := range slices.Sorted(maps.Keys(from.Sources)) {
 		p, exists := now.Find(name)
 		if exists && len(now.Data[name]) > 0 && from.Sources[name].Origins.IsOtherRepository(p.Source.Origins) {
-			return api.Errorf(api.CodeConflict, "restore onto other servers, or delete its apps and move shared/"+foldername.Of(name)+" away",
+			return api.Errorf(api.CodeConflict, "restore onto other servers, or delete its apps and move "+
+				"shared/"+foldername.Of(name)+" away",
 				"nothing was changed: the project %s of the snapshot comes from %s, and would get the files of the one from %s", name,
 				from.Sources[name].Origins.Latest(), p.Source.Origins.Latest())
 		}
@@ -102,7 +103,8 @@ func missingSources(from snapshotContent, now api.Projects) map[string]spec.Sour
 	sources := maps.Clone(from.Sources)
 	maps.DeleteFunc(sources, func(name string, source spec.Source) bool {
 		p, _ := now.Find(name)
-		return !now.Recording || p.Recorded && source.Origins.Shares(p.Source.Origins) && !source.Origins.IsOtherRepository(p.Source.Origins)
+		return !now.Recording || p.Recorded && source.Origins.Shares(p.Source.Origins) &&
+			!source.Origins.IsOtherRepository(p.Source.Origins)
 	})
 	return sources
 }

@@ -39,7 +39,9 @@ func (r *restoration) restoreShared(ctx context.Context, c *console, client *api
 			}
 			result, err := backup.Result{}, errors.New("it is down")
 			if to.members[to.of[node]].Status != "failed" {
-				result, err = sendShared(ctx, client, to.of[node], paths, func(w *backup.Writer) error { return copyShared(from, node, projects, w) })
+				result, err = sendShared(ctx, client, to.of[node], paths, func(w *backup.Writer) error {
+					return copyShared(from, node, projects, w)
+				})
 			}
 			if err != nil {
 				c.say("meshnode: %s does not get its shared files: %v", to.of[node], err)
@@ -64,7 +66,8 @@ func (r *restoration) notePath(c *console, p sharedPath, server, file string) {
 	case backup.Present:
 		c.say("%s on %s has the files of the snapshot already", p, server)
 	case backup.Kept:
-		r.missing = append(r.missing, fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: tar -xf %s %s",
+		r.missing = append(r.missing, fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: "+
+			"tar -xf %s %s",
 			p, server, api.Word(file), api.Word(backup.SharedName(p.node, p.Project)+"/"+p.Name)))
 	default:
 		r.skipped, r.missing = append(r.skipped, p.node), append(r.missing, fmt.Sprintf("%s on %s: %s", p, server, p.Why))

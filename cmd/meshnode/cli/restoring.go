@@ -224,7 +224,8 @@ func (s *snapshotFlags) carryOut(ctx context.Context, c *console, client *api.Cl
 	v := r.change(from.snapshotFile, from.servers)
 	runner := s.newRunner(ctx, c, client, v.wording)
 	runner.Each(ctx, r.changing(), v.Operation)
-	runner.Each(ctx, r.listOutdated(), rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+	runner.Each(ctx, r.listOutdated(), rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change,
+		error) {
 		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
 	}})
 	outcomes, _ := runner.Outcomes() // finish returns that error

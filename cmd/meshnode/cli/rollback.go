@@ -44,19 +44,20 @@ func rollbackVerb() verb {
 				}
 				return changeNamed(f, &fileFlags{}, appVerb{
 					takesProject: true,
-					Operation: rollout.Operation{Undoes: true, Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-						if release == 0 {
-							if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{args[0], *force}); whole {
-								return changed, err
+					Operation: rollout.Operation{Undoes: true,
+						Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+							if release == 0 {
+								if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{args[0], *force}); whole {
+									return changed, err
+								}
 							}
-						}
-						changed, err := api.Ask(ctx, client, api.OpRollback, api.RollbackRequest{Release: release}, name)
-						if err == nil && changed.Deployment == 0 {
-							sayFormer(ctx, c, client, changed)
-						}
-						warnOfGuards(c, changed)
-						return changed, err
-					}},
+							changed, err := api.Ask(ctx, client, api.OpRollback, api.RollbackRequest{Release: release}, name)
+							if err == nil && changed.Deployment == 0 {
+								sayFormer(ctx, c, client, changed)
+							}
+							warnOfGuards(c, changed)
+							return changed, err
+						}},
 				})(ctx, c, input{args: args[:1]})
 			}
 		},

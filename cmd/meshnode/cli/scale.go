@@ -31,9 +31,10 @@ func scaleVerb() verb {
 					prepare: func(ctx context.Context, c *console, client *api.Client, apps []string) error {
 						return warnOfFilesLeftByScaling(ctx, c, client, apps, workers)
 					},
-					Operation: rollout.Operation{AnyRelease: true, Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-						return api.Ask(ctx, client, api.OpScale, api.ScaleRequest{Workers: workers}, name)
-					}},
+					Operation: rollout.Operation{AnyRelease: true,
+						Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+							return api.Ask(ctx, client, api.OpScale, api.ScaleRequest{Workers: workers}, name)
+						}},
 				})(ctx, c, input{args: args[:1]})
 			}
 		},

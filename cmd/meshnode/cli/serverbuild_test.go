@@ -67,7 +67,8 @@ func TestServerBuildReplacesTheSources(t *testing.T) {
 			return api.BuildResult{Name: "made", Files: 2, Bytes: 2048, Notes: []string{"note"}, Nodes: []string{"n"}}, err
 		}, nil
 	})
-	req := api.DeployRequest{Project: "shop", Apps: []spec.App{{Name: "db", Care: spec.Care{Restart: spec.Restart{Off: true}}}, {Name: "shop"}}}
+	req := api.DeployRequest{Project: "shop", Apps: []spec.App{{Name: "db", Care: spec.Care{Restart: spec.Restart{Off: true}}},
+		{Name: "shop"}}}
 	req.Apps[1].Bundle.Name = "sources"
 	b := serverBuild{memory: 5, plan: project.ServerBuild{Installs: []string{"a"}, Builds: []string{"b"}, Ignore: []string{"c"}}}
 	nodes, err := b.run(t.Context(), term.console, pipedClient(t, build), req.Apps, nil)

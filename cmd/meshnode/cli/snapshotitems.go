@@ -88,7 +88,8 @@ func (s snapshotContent) listUnsaved(now spec.DataMap) (gaps []string) {
 				concerns := func(p backup.Path) bool { return p.Project == foldername.Of(project) && b.Overlaps(p.Name) }
 				if slices.ContainsFunc(listSharedPaths(s.state), concerns) && len(now.ServersOf(b)) == 0 &&
 					!slices.ContainsFunc(s.paths, func(p sharedPath) bool { return concerns(p.Path) }) {
-					gaps = append(gaps, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project, name, node))
+					gaps = append(gaps, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project,
+						name, node))
 				}
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
@@ -65,10 +65,11 @@ func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, 
 	p, _ := all.Find(name)
 	for _, app := range append([]string{""}, chosen...) {
 		if !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return app == "" || a.Name == app }) {
-			return api.Errorf(api.CodeNotFound, "see: meshnode status", "there is no project %q%s", name, strings.TrimSuffix(" with "+app, " with "))
+			return api.Errorf(api.CodeNotFound, "see: meshnode status", "there is no project %q%s", name,
+				strings.TrimSuffix(" with "+app, " with "))
 		}
 	}
-	plan, err := project.PlanSplit(p, chosen, f.project, all)
+	plan, err := identity.PlanSplit(p, chosen, f.project, all)
 	if err != nil {
 		return err
 	}
@@ -92,7 +93,7 @@ func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, 
 }
 
 // moveApps carries a split out. Until its last step it can be repeated.
-func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner, plan project.Split) error {
+func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner, plan identity.Split) error {
 	onlyFailures := *f.changeFlags
 	onlyFailures.target = &target{json: true}
 	client, quietly := r.Client, onlyFailures.newRunner(ctx, c, r.Client, wording{})
@@ -133,9 +134,10 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 	return err
 }
 
-// copyToNewProject gives the new project a copy of its shared paths on each server. Of a folder that both sides list, it gets the files that are
+// copyToNewProject gives the new project a copy of its shared paths on each server. Of a folder that both sides list, it gets the files
+// that are
 // not older than its first release.
-func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan project.Split, apps api.Apps) error {
+func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan identity.Split, apps api.Apps) error {
 	uses := func(names []string, folder, rel string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
 			b := apps[name].Bundle
@@ -156,7 +158,8 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 	for _, p := range from.paths {
 		if uses(plan.Leaves.Apps, p.Project, p.Name) {
 			if copies[p.node] = append(copies[p.node], backup.Path{Project: to, Name: p.Name}); uses(plan.Stays.Apps, p.Project, p.Name) {
-				c.say("warning: both projects have used %s on %s; remove from it, and from shared/%s, what belongs to the other one", p, p.node, to)
+				c.say("warning: both projects have used %s on %s; remove from it, and from shared/%s, what belongs to the other one", p,
+					p.node, to)
 			}
 		}
 	}
@@ -175,7 +178,8 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 		})
 		for _, p := range result.Paths {
 			if p.State == backup.Kept || p.State == backup.Failed {
-				err = errors.Join(err, fmt.Errorf("shared/%s/%s on %s: %s", to, p.Name, node, cmp.Or(p.Why, "it has other files; move them away")))
+				err = errors.Join(err, fmt.Errorf("shared/%s/%s on %s: %s", to, p.Name, node,
+					cmp.Or(p.Why, "it has other files; move them away")))
 			}
 		}
 		if err != nil {

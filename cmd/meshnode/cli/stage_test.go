@@ -19,7 +19,8 @@ func TestStageIsKeptApartFromItsOriginal(t *testing.T) {
 	}
 	app.Env = map[string]string{"DB": "db://a", "CACHE": "db://c", "MODE": "x"}
 	client := pipedClient(t, always(api.OpApps, api.Apps{"web": original}), always(api.OpKept, api.KeptAnswer{Names: []string{"KEY"}}))
-	if warnOfSameValues(t.Context(), term.console, client, app.InStage("qa"), "web"); !strings.Contains(term.errs.String(), "the same DB, KEY as web;") {
+	if warnOfSameValues(t.Context(), term.console, client, app.InStage("qa"), "web"); !strings.Contains(term.errs.String(),
+		"the same DB, KEY as web;") {
 		t.Errorf("got %q, want a warning about DB and KEY", term.errs)
 	}
 }

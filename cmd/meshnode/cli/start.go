@@ -111,7 +111,8 @@ func (f *startFlags) startFile(ctx context.Context, c *console, in input) error 
 		if err != nil {
 			return err
 		}
-		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, guessed: f.file.guessed(), flags: f.app}, rollout.Options{Start: true})
+		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, guessed: f.file.guessed(), flags: f.app},
+			rollout.Options{Start: true})
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,5 @@
 // Errors: they are sentences for the operator. What cannot be read of a workspace or a repository counts as absent.
 //
 // Read project.go, paths.go (paths here and on the servers), manifest.go, workspace.go and plugandplay.go (layouts of Node.js projects),
-// sources.go (for a build on a server), ownnode.go, steps.go (what a migration shares), origin.go,
-// identity.go, evidence.go and cluster.go (which project it is), then upload.go.
+// sources.go (for a build on a server), ownnode.go, steps.go (what a migration shares), origin.go (where it comes from), then upload.go.
 package project

@@ -135,15 +135,3 @@ func NameTaken(name, from, here string) error {
 	return api.Errorf(api.CodeConflict, "to have both, give this one a name of its own, with -name or in its app file; to replace the other one, give it the name "+api.Word(name),
 		"there is an app %s already, from %s, and this one comes from %s", name, from, here)
 }
-
-// ListLeftApps names the running apps of a project that its file does not have any more.
-func ListLeftApps(id Identity, all api.Projects) (names []string) {
-	p, _ := all.Find(id.Project)
-	kept := slices.Concat(slices.Collect(maps.Values(id.Names)), slices.Collect(maps.Values(id.Renamed)))
-	for _, a := range p.Apps {
-		if !a.Stopped && !slices.Contains(kept, a.Name) {
-			names = append(names, a.Name)
-		}
-	}
-	return names
-}

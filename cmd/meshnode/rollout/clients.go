@@ -43,7 +43,8 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, tell bool) erro
 	return fmt.Errorf("%s: runs, but %s (%s); it is opened by itself once that is mended", o.App, who, strings.Join(why, "; "))
 }
 
-// findClosedPorts says which client addresses are not open, and whether that is so on all servers that run the app. A Node.js worker that is not given its port asks for
+// findClosedPorts says which client addresses are not open, and whether that is so on all servers that run the app. A Node.js worker that
+// is not given its port asks for
 // another one, or fails: what it asked for counts only where no worker runs.
 func findClosedPorts(d api.Description, nodes []api.NodeProgress) (why []string, everywhere bool) {
 	everywhere = true

@@ -67,17 +67,21 @@ func (p Plan) checkApp(old, app spec.App) (note string, err error) {
 	})
 	paths, to := strings.Join(app.Bundle.SharedPaths, ", "), strings.Join(slices.Sorted(maps.Keys(after)), ", ")
 	keepsSome := slices.ContainsFunc(homes, isAfter)
+	// The operator has chosen among the servers with files, or has allowed the app to move.
+	isChosen := keepsSome && (!app.Placement.Pinned || old.Stopped || !old.Placement.Pinned && len(app.Placement.Nodes) > 0) ||
+		app.LooksLikeStep() && len(app.Placement.Nodes) > 0 ||
+		app.Placement.Once() && slices.ContainsFunc(homes, func(node string) bool { return p.allows(app, node) })
 	switch {
 	case len(left) == 0:
 		return "", nil
 	case len(after) == 0:
 		return "", api.Errorf(api.CodeConflict, "bring that server back; to go on without the files, name another one and add -leave-files",
 			"%s cannot start: its files (%s) are on %s, which is down or drained", app.Name, paths, strings.Join(left, ", "))
-	case p.LeaveFiles, old.Stopped && keepsSome, keepsSome && !app.Placement.Pinned, keepsSome && !old.Placement.Pinned && len(app.Placement.Nodes) > 0,
-		app.Placement.Once() && slices.ContainsFunc(homes, func(node string) bool { return p.allows(app, node) }):
+	case p.LeaveFiles || isChosen:
 		return "warning: " + app.DescribeLeftFiles(left), nil
 	}
-	return "", api.Errorf(api.CodeConflict, fmt.Sprintf("keep it there with on: { node: %s } or -on-node; or go on without them: -leave-files",
+	return "", api.Errorf(api.CodeConflict, fmt.Sprintf("keep it there with on: { node: %s } or -on-node; or go on without them: "+
+		"-leave-files",
 		left[0]), "nothing was changed: %s would run on %s, and its files (%s) on %s would stay behind", app.Name, to, paths,
 		strings.Join(left, ", "))
 }
@@ -88,7 +92,8 @@ func describePin(app spec.App, homes []string) string {
 	if len(homes) > 0 {
 		where = fmt.Sprintf("on %s, where its shared files are (%s)", strings.Join(homes, ", "), paths)
 	}
-	return fmt.Sprintf("%s is pinned: it stays %s, also while that one is away; pinned: false, or -pinned=false, lets it go on without them",
+	return fmt.Sprintf("%s is pinned: it stays %s, also while that one is away; pinned: false, or -pinned=false, lets it go on "+
+		"without them",
 		app.Name, where)
 }
 

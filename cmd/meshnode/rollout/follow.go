@@ -129,6 +129,10 @@ func (r *Runner) confirmBack(ctx context.Context, o Outcome, item api.Deployment
 	if err != nil {
 		return o, err
 	}
+	if item.Step && item.Node == "" {
+		r.note("warning: what %s has done is not undone, and a run that has begun goes on to its end; to end it: meshnode stop %s",
+			o.App, api.Word(o.App))
+	}
 	o, err = judgeNodes(o)
 	switch undone := r.operation.Undoes && item.Why == api.TakenBack; {
 	case undone && o.Refused != nil:
@@ -140,10 +144,6 @@ func (r *Runner) confirmBack(ctx context.Context, o Outcome, item api.Deployment
 	case o.Refused == nil:
 		r.noteTail(o.App, &api.Refusal{Node: item.Node, Tail: item.Tail})
 		o.Outcome, err = RolledBack, errors.New(o.App+": is as before the deployment ("+why+")")
-	}
-	if item.Step && item.Node == "" {
-		r.note("warning: what %s has done is not undone, and a run that has begun goes on to its end; to end it: meshnode stop %s",
-			o.App, api.Word(o.App))
 	}
 	return o, err
 }

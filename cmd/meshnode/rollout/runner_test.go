@@ -27,7 +27,8 @@ func TestTheSameReasonIsSaidOnce(t *testing.T) {
 	fails := func(node, why string) api.NodeProgress {
 		return api.NodeProgress{Node: node, Want: 1, State: api.StateFailed, Error: why}
 	}
-	_, err := judgeNodes(Outcome{App: "api", Nodes: []api.NodeProgress{fails("a", "no database"), fails("b", "no file"), fails("c", "no database")}})
+	_, err := judgeNodes(Outcome{App: "api", Nodes: []api.NodeProgress{fails("a", "no database"), fails("b", "no file"),
+		fails("c", "no database")}})
 	if want := "api: does not run (a, c: no database; b: no file); look with: meshnode logs api"; err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

@@ -40,7 +40,8 @@ func TestFileThatShrinksIsSavedWithAWarning(t *testing.T) {
 	from := folderOf(t, "log", strings.Repeat("x", 256<<10))
 	out := &truncating{path: filepath.Join(from, "log")}
 	w := NewWriter(out)
-	must(t, w.AddTree(Tree{Dir: from}, SharedName("a", "shop")), w.AddTree(Tree{Dir: from + "/missing"}, SharedName("a", "blog")), w.Close())
+	must(t, w.AddTree(Tree{Dir: from}, SharedName("a", "shop")), w.AddTree(Tree{Dir: from + "/missing"}, SharedName("a", "blog")),
+		w.Close())
 	summary, err := Read(out, func(*tar.Header, io.Reader) error { return nil })
 	if err != nil || len(summary.Notes) != 1 || !strings.Contains(summary.Notes[0], "shop/log changed") {
 		t.Errorf("got %v, %v, want a whole snapshot with one warning", summary.Notes, err)

@@ -82,7 +82,8 @@ func TestOlderCommandGetsTheProjectsThatStay(t *testing.T) {
 	result, err := Extract(bytes.NewReader(snapshotOf(t, folderOf(t, "app.db", "old"))), folderOf(t, "shop/app.db", "newer"), noSeeds)
 	var answer bytes.Buffer
 	must(t, err, result.Encode(&answer))
-	if got := DecodeResult(answer.Bytes(), []Path{{Project: "shop", Name: "app.db"}}); answer.String() != "shop" || got.Paths[0].State != Kept {
+	if got := DecodeResult(answer.Bytes(), []Path{{Project: "shop", Name: "app.db"}}); answer.String() != "shop" ||
+		got.Paths[0].State != Kept {
 		t.Errorf("the answer %q is read as %v", &answer, got)
 	}
 }

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -66,10 +65,10 @@ func (d *Delivery) readShared(folder string) (s sharedState) {
 func (d *Delivery) WrittenPaths() map[string][]string {
 	c, out := d.o.Config(), make(map[string][]string)
 	candidates := make(map[string][]string) // by project
-	entries, _ := os.ReadDir(filepath.Join(d.o.Folder, sharedFolder))
-	for _, entry := range entries { // deleted projects too, if the folder has their name
-		if entry.Name() == foldername.Of(entry.Name()) && spec.ValidateName(entry.Name()) == nil {
-			candidates[entry.Name()] = nil
+	names, _ := rights.Names(filepath.Join(d.o.Folder, sharedFolder))
+	for _, name := range names { // deleted projects too, if the folder has their name
+		if name == foldername.Of(name) && spec.ValidateName(name) == nil {
+			candidates[name] = nil
 		}
 	}
 	for project, servers := range c.Data {

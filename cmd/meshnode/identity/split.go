@@ -1,4 +1,4 @@
-package project
+package identity
 
 import (
 	"cmp"
@@ -49,7 +49,9 @@ func PlanSplit(p api.Project, apps []string, name string, all api.Projects) (s S
 	claim := Claim{Source: s.Leaves.Source}
 	all.Folders, all.Projects = nil, slices.Clone(all.Projects)
 	for i, one := range all.Projects { // the names of these apps are free for their project
-		all.Projects[i].Apps = slices.DeleteFunc(slices.Clone(one.Apps), func(a api.Outline) bool { return slices.Contains(s.Leaves.Apps, a.Name) })
+		all.Projects[i].Apps = slices.DeleteFunc(slices.Clone(one.Apps), func(a api.Outline) bool {
+			return slices.Contains(s.Leaves.Apps, a.Name)
+		})
 	}
 	if s.Stays.Project, s.Leaves.Project = p.Name, name; name == "" {
 		s.Leaves.Project, err = claim.chooseName(all)

@@ -1,4 +1,4 @@
-package project
+package identity
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package project
+package identity
 
 import (
 	"slices"
@@ -86,7 +86,8 @@ func (c Claim) judge(p api.Project) verdict {
 	e := c.weigh(p)
 	sameCode := e.sameRepository || e.sameFolder && !e.otherRepository && (!e.otherPackage || e.sharesApp && !e.otherAddresses)
 	switch {
-	case c.Source.Stage != p.Source.Stage && !(c.Source.File == spec.NoFile && c.Source.Stage == "" && e.sharesApp): // -name may name a copy
+	// -name may name a copy
+	case c.Source.Stage != p.Source.Stage && !(c.Source.File == spec.NoFile && c.Source.Stage == "" && e.sharesApp):
 		return isOther
 	case len(p.Apps) == 0:
 		return c.judgeDeleted(p, e, sameCode)
@@ -102,7 +103,7 @@ func (c Claim) judge(p api.Project) verdict {
 		return isSame
 	case e.sharesApp:
 		return inDoubt
-	case e.isAlike() && !e.otherAddresses:
+	case e.samePackage && !e.otherAddresses, e.sameName && e.sameAddress:
 		return c.judgeRenamed(p)
 	}
 	return isOther
@@ -142,7 +143,8 @@ func (c Claim) judgeDeleted(p api.Project, e evidence, sameCode bool) verdict {
 	case sameCode && sharesName:
 		return isSame
 	case sameCode, !sharesName && e.isAlike() && !e.otherRepository && !e.otherPackage:
-		return doubtIf(!noFile && c.Source.File == p.Source.File && slices.ContainsFunc(c.Apps, func(a api.Outline) bool { return a.HasState }))
+		return doubtIf(!noFile && c.Source.File == p.Source.File &&
+			slices.ContainsFunc(c.Apps, func(a api.Outline) bool { return a.HasState }))
 	case !sharesName || e.otherPackage || e.otherRepository && !e.sameName:
 		return isOther
 	case !e.otherRepository && (e.isAlike() || noFile):
@@ -161,10 +163,11 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 		return nil
 	}
 	replaces := func(app, old api.Outline) bool {
-		same, other := compareAddresses([]api.Outline{app}, []api.Outline{old})
+		same, _ := compareAddresses([]api.Outline{app}, []api.Outline{old})
+		hasAddress := len(app.Sites)+len(app.Ports)+len(old.Sites)+len(old.Ports) > 0
 		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return spec.AnswersTo(p.Name, a.Name, app.Name) })
 		return isNew && !c.lists(p, old) && app.Kind == old.Kind &&
-			(same || !other && app.Program == old.Program && (!p.Recorded || c.Source.File == p.Source.File))
+			(same || !hasAddress && app.Program == old.Program && (!p.Recorded || c.Source.File == p.Source.File))
 	}
 	pairs := make(map[string]api.Outline)
 	for _, app := range c.Apps {
@@ -172,7 +175,10 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 		if running := slices.DeleteFunc(slices.Clone(former), func(old api.Outline) bool { return old.Stopped }); len(running) > 0 {
 			former = running // the others are of earlier renames
 		}
-		if len(former) == 1 && !slices.ContainsFunc(c.Apps, func(o api.Outline) bool { return o.Name != app.Name && replaces(o, former[0]) }) {
+		if len(former) == 1 && !slices.ContainsFunc(c.Apps, func(o api.Outline) bool {
+			return o.Name != app.Name &&
+				replaces(o, former[0])
+		}) {
 			pairs[app.Name] = former[0]
 		}
 	}

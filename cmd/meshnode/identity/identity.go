@@ -1,12 +1,14 @@
-package project
+package identity
 
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
 	"meshnode/node/config/foldername"
@@ -23,8 +25,8 @@ type Claim struct {
 	Original string        // for a stage: the project of which it is the copy, if that exists
 }
 
-// Identity is the project of a folder, and what its apps are called in the cluster.
-type Identity struct {
+// Decision is the project of a folder, and what its apps are called in the cluster.
+type Decision struct {
 	Project string
 	IsNew   bool
 	Source  spec.Source       // to be recorded
@@ -34,34 +36,35 @@ type Identity struct {
 }
 
 // NameOf returns what an app of the folder is called in the cluster.
-func (id Identity) NameOf(app string) string { return cmp.Or(id.Names[app], app) }
+func (id Decision) NameOf(app string) string { return cmp.Or(id.Names[app], app) }
 
 // Identify decides which project a folder is. It is pure. It refuses where that is in doubt.
-func Identify(c Claim, all api.Projects) (Identity, error) {
+func Identify(c Claim, all api.Projects) (Decision, error) {
 	same, doubtful := c.sortProjects(all)
 	named, exists := all.Find(c.Name)
 	for _, p := range same {
 		if err := c.refuseMerged(p); err != nil && !(c.ByFlag && c.Name == p.Name) {
-			return Identity{}, err
+			return Decision{}, err
 		}
 	}
 	switch {
 	case exists && !c.ByFlag && c.Source.Origins.IsOtherRepository(named.Source.Origins) && c.weigh(named).otherAddresses:
-		return Identity{}, c.doubt(named, "has that name, but comes from another repository and has other addresses")
+		return Decision{}, c.doubt(named, "has that name, but comes from another repository and has other addresses")
 	case exists:
 		return c.join([]api.Project{named}, all), nil
 	case c.Name != "" && !c.ByFlag && len(same) > 0 && len(same[0].Apps) > 0 && !c.weigh(same[0]).otherAddresses:
-		return Identity{}, api.Errorf(api.CodeConflict, fmt.Sprintf("to keep it, write project: %s; for a second one beside it: -project %s",
+		return Decision{}, api.Errorf(api.CodeConflict, fmt.Sprintf("to keep it, write project: %s; for a second one beside it: "+
+			"-project %s",
 			c.unstaged(same[0].Name), api.Word(c.unstaged(c.Name))), "this folder is deployed as the project %s, and its app file says %s",
 			same[0].Name, c.Name)
 	case c.Name != "":
 		return c.found(c.Name, all), nil
 	case c.haveCommonApp(same):
-		return Identity{}, c.doubt(same[0], "and the project "+same[1].Name+" both come from here")
+		return Decision{}, c.doubt(same[0], "and the project "+same[1].Name+" both come from here")
 	case len(same) > 0:
 		return c.join(same, all), nil
 	case len(doubtful) > 0:
-		return Identity{}, c.doubt(doubtful[0], "may be this one, or another that is like it")
+		return Decision{}, c.doubt(doubtful[0], "may be this one, or another that is like it")
 	}
 	name, err := c.chooseName(all)
 	return c.found(name, all), err
@@ -135,9 +138,9 @@ func findApp(p api.Project, name string) string {
 }
 
 // join deploys into the first of some projects, which takes over the others' apps.
-func (c Claim) join(projects []api.Project, all api.Projects) Identity {
+func (c Claim) join(projects []api.Project, all api.Projects) Decision {
 	p := projects[0]
-	id := Identity{Project: p.Name, Source: c.Source, Renamed: make(map[string]string)}
+	id := Decision{Project: p.Name, Source: c.Source, Renamed: make(map[string]string)}
 	id.Source.Origins, id.Source.Stage, id.Source.Package = nil, p.Source.Stage, cmp.Or(c.Source.Package, p.Source.Package)
 	for _, one := range projects {
 		id.Source.Origins = id.Source.Origins.With(one.Source.Origins...)
@@ -156,15 +159,15 @@ func (c Claim) join(projects []api.Project, all api.Projects) Identity {
 }
 
 // found begins a project.
-func (c Claim) found(name string, all api.Projects) Identity {
-	id := Identity{Project: name, IsNew: true, Source: c.Source}
+func (c Claim) found(name string, all api.Projects) Decision {
+	id := Decision{Project: name, IsNew: true, Source: c.Source}
 	c.nameApps(&id, nil, all)
 	id.Source.MainApp = id.NameOf(c.Source.MainApp)
 	return id
 }
 
 // nameApps gives each app its plain name, unless that belongs to another project.
-func (c Claim) nameApps(id *Identity, own []api.Project, all api.Projects) {
+func (c Claim) nameApps(id *Decision, own []api.Project, all api.Projects) {
 	taken := make(map[string]bool)
 	for _, p := range append(c.findForeignInPlace(all), all.Projects...) {
 		for _, a := range p.Apps {
@@ -187,7 +190,7 @@ func (c Claim) nameApps(id *Identity, own []api.Project, all api.Projects) {
 func (c Claim) findForeignInPlace(all api.Projects) (foreign []api.Project) {
 	var groups []api.Project
 	for _, a := range all.InPlace {
-		i := slices.IndexFunc(groups, func(g api.Project) bool { return a.From != "/" && Related(g.Source.Origins[0], a.From) })
+		i := slices.IndexFunc(groups, func(g api.Project) bool { return a.From != "/" && project.Related(g.Source.Origins[0], a.From) })
 		if i < 0 {
 			i, groups = len(groups), append(groups, api.Project{Source: spec.Source{Origins: spec.Origins{a.From}, Stage: c.Source.Stage}})
 		}
@@ -214,7 +217,8 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 			return name, nil
 		default:
 			return "", api.Errorf(api.CodeConflict, fmt.Sprintf("if they are this project's: -project %s; if not: -project %s",
-				api.Word(c.unstaged(name)), api.Word(c.unstaged(cmp.Or(own[1], own[2])))), "a deleted project has left files in shared/%s", name)
+				api.Word(c.unstaged(name)), api.Word(c.unstaged(cmp.Or(own[1], own[2])))),
+				"a deleted project has left files in shared/%s", name)
 		}
 	}
 	names := slices.Insert(slices.Clone(own), 3, c.Source.MainApp)
@@ -274,4 +278,16 @@ func (c Claim) refuseMerged(p api.Project) error {
 	return api.Errorf(api.CodeConflict, fmt.Sprintf("separate them: meshnode split %s; if they are one project: -project %s",
 		api.Word(p.Name), api.Word(c.unstaged(p.Name))), "nothing was changed: the project %s has %s from %s, and %s from %s", p.Name,
 		mine.Name, mine.From, foreign.Name, foreign.From)
+}
+
+// ListLeftApps names the running apps of a project that its file does not have any more.
+func ListLeftApps(id Decision, all api.Projects) (names []string) {
+	p, _ := all.Find(id.Project)
+	kept := slices.Concat(slices.Collect(maps.Values(id.Names)), slices.Collect(maps.Values(id.Renamed)))
+	for _, a := range p.Apps {
+		if !a.Stopped && !slices.Contains(kept, a.Name) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
 }

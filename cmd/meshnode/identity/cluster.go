@@ -1,4 +1,4 @@
-package project
+package identity
 
 import (
 	"context"
@@ -6,17 +6,18 @@ import (
 	"path/filepath"
 	"slices"
 
+	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
 
 // ReadSource returns what a folder is recognized by. file is as in spec.Source.
 func ReadSource(dir, file, stage string) spec.Source {
-	m, _ := ReadManifest(dir) // it need not be a project of Node.js
+	m, _ := project.ReadManifest(dir) // it need not be a project of Node.js
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
 	}
-	return spec.Source{Origins: spec.Origins{}.With(Origin(dir), dir), Package: m.Name, File: file, Stage: stage}
+	return spec.Source{Origins: spec.Origins{}.With(project.Origin(dir), dir), Package: m.Name, File: file, Stage: stage}
 }
 
 // AskProjects returns the cluster's projects. current is false if the server is too old to list them. Then they are put together from its
