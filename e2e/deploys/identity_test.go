@@ -47,9 +47,13 @@ func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
 
 	expectCode(t, p.N.Run("reload", "migrate"), 1, "blog/migrate, shop/migrate")
 	p.N.Must("reload", "shop/migrate")
+	p.N.Must("releases", "blog")
+	expectCode(t, p.N.Run("delete", "blog"), 1, "'blog/*'")
+	p.N.Must("reload", "blog/*")
 	shop.ExpectRuns("1 1")
 	blog.ExpectRuns("2")
 	p.N.Must("delete", filepath.Join(blog.Dir, "meshnode.yaml"))
+	expectCode(t, p.N.Run("delete", filepath.Join(blog.Dir, "meshnode.yaml")), 1, "blog/web")
 	expectSite(shop, "shop.test", "/", "1 shop")
 
 	renamed := cloneOf(p, "shop", siteOf("store", "shop.test", "secret_env: [GREETING]"), project.Migration)
@@ -58,6 +62,8 @@ func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
 	expectSite(shop, "shop.test", "/uploads", "[photo]")
 	p.N.Must("rollback", "shop")
 	expectSite(shop, "shop.test", "/", "1 shop")
+	project.ExpectText(t, renamed.Release("4", 0, "-settle", "0"), "web: is replaced and stopped")
+	expectSite(shop, "shop.test", "/", "4 shop")
 }
 
 // The last release puts a second repository with a step of the same name into the first one's project.

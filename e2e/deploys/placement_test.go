@@ -98,3 +98,15 @@ func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
 	fixture.WriteFile(t, filepath.Join(home, "photo"), "a later one")
 	expectCode(t, n.Run("snapshot", restore...), 1, "missing: shared/shop/uploads on h1 has other files")
 }
+
+// A laptop has sent the first uploads, and the releases from CI lack them.
+func TestBackupHasFilesThatNoReleaseBringsAnyMore(t *testing.T) {
+	p, _ := newProject(t, 1, siteOf("shop", "shop.test", ""))
+	p.Write("uploads/logo", "it comes with the first release")
+	p.Release("1", 0, "-settle", "0")
+	if err := os.RemoveAll(filepath.Join(p.Dir, "uploads")); err != nil {
+		t.Fatal(err)
+	}
+	p.Release("2", 0, "-settle", "0")
+	project.ExpectText(t, p.N.Must("snapshot", "save", "-shared", filepath.Join(t.TempDir(), "backup")), "saved: shared/shop/uploads on h1")
+}

@@ -42,12 +42,14 @@ type Outline struct {
 	Folder  string `json:"folder,omitempty"` // its Bundle.Project
 	Kind    string `json:"kind,omitempty"`   // KindStep, KindJob, or empty
 	Stopped bool   `json:"stopped,omitempty"`
+	// Earlier are the origins of its past releases, if its project has no record.
+	Earlier spec.Origins `json:"earlier,omitempty"`
 	// Sites are its hosts, each with its paths. Ports are its client addresses, if it is no site.
 	Sites []string `json:"sites,omitempty"`
 	Ports []string `json:"ports,omitempty"`
 	// HostsByFlag says that a flag has set the hosts, so the app file may name others.
 	HostsByFlag bool `json:"hosts_by_flag,omitempty"`
-	// Program is a checksum of its command without folders.
+	// Program is a checksum of its command, with paths as seen from its folder.
 	Program string `json:"program,omitempty"`
 	// HasState says that it has shared paths or secrets.
 	HasState bool `json:"has_state,omitempty"`
@@ -78,7 +80,12 @@ func OutlineOf(app spec.App) Outline {
 	}
 	sum := sha256.New()
 	for _, word := range app.Command {
-		fmt.Fprintln(sum, path.Base(word))
+		if inside, found := strings.CutPrefix(word, app.Dir+"/"); found && app.Dir != "" {
+			word = inside
+		} else if path.IsAbs(word) {
+			word = path.Base(word)
+		}
+		fmt.Fprintln(sum, path.Clean(word))
 	}
 	o.Program = fmt.Sprintf("%x", sum.Sum(nil)[:8])
 	return o
@@ -122,10 +129,11 @@ func ListProjects(c *spec.Cluster, originOf func(spec.Bundle) string) (out Proje
 		}
 		for _, past := range c.History[name] {
 			if past.Refused == "" {
-				p.Source.Origins = p.Source.Origins.With(originOf(past.App.Bundle))
+				o.Earlier = o.Earlier.With(originOf(past.App.Bundle))
 			}
 		}
-		p.Source.Origins, p.Source.Stage = p.Source.Origins.With(o.From), cmp.Or(p.Source.Stage, app.Stage())
+		p.Apps[len(p.Apps)-1] = o
+		p.Source.Origins, p.Source.Stage = p.Source.Origins.With(o.Earlier...).With(o.From), cmp.Or(p.Source.Stage, app.Stage())
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		out.Projects = append(out.Projects, *all[name])

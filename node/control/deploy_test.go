@@ -77,7 +77,7 @@ func TestDeploymentNotes(t *testing.T) {
 	equal(t, "notes", warnOfSeparateFolders(apart),
 		[]string{"web and mailer were first deployed apart, so each keeps its own uploads: in shared/web and shared/mailer"})
 	running, stopped := spec.App{Name: "web"}, spec.App{Name: "web", Stopped: true}
-	equal(t, "notes", rollbackNotes(running, stopped), []string{"web came with the last deployment, and is stopped"})
+	equal(t, "notes", rollbackNotes(running, stopped), []string{"web did not run before the last deployment, and is stopped"})
 	equal(t, "notes", rollbackNotes(stopped, stopped), nil)
 	equal(t, "notes", rollbackNotes(running, running), nil)
 	equal(t, "changed keys",

@@ -164,7 +164,7 @@ func rollbackNotes(now, back spec.App) (notes []string) {
 		notes = append(notes, fmt.Sprintf("for %s the rollback %s; if they are to stay, set them again now", now.Name, guards))
 	}
 	if back.Stopped && !now.Stopped {
-		notes = append(notes, fmt.Sprintf("%s came with the last deployment, and is stopped", now.Name))
+		notes = append(notes, fmt.Sprintf("%s did not run before the last deployment, and is stopped", now.Name))
 	}
 	return notes
 }

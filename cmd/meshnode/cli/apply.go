@@ -51,7 +51,7 @@ func renew(fs *flag.FlagSet, order spec.Order) action {
 		if len(args) != 1 || !isFile(args[0]) {
 			return changeNamed(f, file, v)(ctx, c, in)
 		}
-		return f.applyFile(ctx, c, file, args[0], rollout.Options{Renew: true, Order: order})
+		return f.applyFile(ctx, c, file, args[0], rollout.Options{Renew: true, Order: order, AllowProductionSecrets: *allow})
 	})
 }
 
@@ -92,6 +92,11 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 	}
 	for _, app := range f.apps {
 		guardSecrets(c, have[app.Name], app)
+		if old := have[app.Name]; old.Name != "" && !project.Related(old.Dir, app.Dir) &&
+			(spec.Origins{project.Origin(app.Dir)}).IsOtherRepository(spec.Origins{project.Origin(old.Dir)}) {
+			c.say("warning: this replaces %s of another repository, in %s; to have both, rename one, or use: meshnode deploy", app.Name,
+				old.Dir)
+		}
 	}
 	return makePlan(ctx, c, client, planInput{have, f.apps}, o)
 }

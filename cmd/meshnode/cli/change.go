@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -115,7 +114,7 @@ func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, f
 		words = append(words, some...)
 	}
 	apps, err := names(ctx, client, words)
-	if errors.As(err, new(*ambiguousError)) && v.takesProject && len(words) == 1 {
+	if err != nil && v.takesProject && len(words) == 1 {
 		if status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}); len(appsOfProject(status, words[0])) > 0 {
 			return words, nil
 		}

@@ -164,8 +164,10 @@ func (id folderProject) announce(c *console, apps []spec.App, have api.Apps) {
 			c.say("%s of the project %s is called %s, because there is another %[1]s", short, id.Project, app.Name)
 		}
 	}
-	if id.IsNew && !slices.Contains(spec.NamesOf(apps), id.Project) {
+	if isNamed := slices.Contains(spec.NamesOf(apps), id.Project); id.IsNew && !isNamed {
 		c.say("%s is a new project", id.Project)
+	} else if !isNamed {
+		c.say("this is the project %s", id.Project)
 	}
 }
 
@@ -190,10 +192,15 @@ func (f *fileFlags) resolveFile(ctx context.Context, c *console, client *api.Cli
 	}
 	words := spec.NamesOf(apps)
 	for i, name := range words {
-		if words[i] = id.NameOf(name); slices.ContainsFunc(all.InPlace, func(a api.Outline) bool { return a.Name == name }) && id.IsNew {
-			words[i] = name
-		} else if p, _ := all.Find(id.Project); slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Name == name }) {
-			words[i] = spec.QualifiedName(id.Project, spec.ShortName(id.Project, name))
+		isInPlace := id.IsNew && slices.ContainsFunc(all.InPlace, func(a api.Outline) bool { return a.Name == name })
+		if !isInPlace && slices.ContainsFunc(all.Projects, func(p api.Project) bool {
+			return slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return spec.AnswersTo(p.Name, a.Name, name) })
+		}) {
+			words[i] = id.NameOf(name)
+			if p, _ := all.Find(id.Project); words[i] == name ||
+				slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Name == name }) {
+				words[i] = spec.QualifiedName(id.Project, spec.ShortName(id.Project, name))
+			}
 		}
 	}
 	return words, nil

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -33,6 +32,12 @@ func names(ctx context.Context, client *api.Client, args []string) ([]string, er
 		found, err := matching(status.Apps, arg)
 		if err != nil {
 			return nil, err
+		}
+		// A script that deletes an app twice must not reach the rest of a project of that name.
+		if apps := appsOfProject(status, arg); len(args) == 1 && len(apps) > 0 && found[0] == arg &&
+			!slices.Contains(appNames(status), arg) {
+			return nil, api.Errorf(api.CodeNotFound, "for all of them: "+api.Word(arg+"/*"), "there is no app %q; that project has %s", arg,
+				strings.Join(apps, ", "))
 		}
 		for _, name := range found {
 			if !slices.Contains(out, name) {
@@ -74,6 +79,9 @@ func matching(apps []api.AppStatus, word string) ([]string, error) {
 		if found == nil {
 			return nil, usagef("no app matches %s", word)
 		}
+		return found, nil
+	}
+	if found := pick(func(a api.AppStatus) bool { return a.Project != "" && a.Project+"/*" == word }); found != nil {
 		return found, nil
 	}
 	if found := pick(func(a api.AppStatus) bool { return a.Namespace == word }); found != nil {
@@ -129,7 +137,14 @@ func oneNamed(ctx context.Context, client *api.Client, word string) (string, err
 	}
 	if strings.Trim(word, "0123456789") != "" {
 		found, err := askByName(ctx, client, word)
-		return cmp.Or(found, word), err
+		if found != "" || err != nil {
+			return found, err
+		}
+		status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+		if i := slices.IndexFunc(status.Apps, func(a api.AppStatus) bool { return a.Project == word && a.Main }); i >= 0 {
+			return status.Apps[i].App, nil
+		}
+		return word, err
 	}
 	found, err := names(ctx, client, []string{word})
 	if err != nil {

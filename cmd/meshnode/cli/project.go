@@ -119,7 +119,9 @@ func (f *deployFlags) addPredecessors(ctx context.Context, client *api.Client, p
 	}
 	former, err := client.Apps(ctx, slices.Collect(maps.Values(f.id.Renamed)))
 	for name, before := range f.id.Renamed {
-		if app, exists := former[before]; exists {
+		if app, exists := former[before]; exists && p.Have[name].Name != "" { // a rename that was taken back
+			p.Have[before] = app
+		} else if exists {
 			p.Have[name] = app
 		}
 	}

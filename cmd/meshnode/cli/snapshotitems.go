@@ -81,6 +81,9 @@ func (s snapshotContent) listItems() []snapshotItem {
 
 // listUnsaved returns the shared paths that had written files when a snapshot was saved, and of which neither it nor the cluster has any.
 func (s snapshotContent) listUnsaved(now spec.DataMap) (gaps []string) {
+	if len(s.Missing) > 0 { // it names its gaps itself
+		return nil
+	}
 	for _, project := range slices.Sorted(maps.Keys(s.Data)) {
 		for _, node := range slices.Sorted(maps.Keys(s.Data[project])) {
 			for _, name := range s.Data[project][node] {

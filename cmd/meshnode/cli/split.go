@@ -76,7 +76,8 @@ func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, 
 	c.say("%s keeps %s\n%s gets %s, from %s", name, strings.Join(plan.Stays.Apps, ", "), plan.Leaves.Project,
 		strings.Join(plan.Leaves.Apps, ", "), plan.Leaves.Source.Origins.Latest())
 	for _, step := range plan.Steps {
-		c.say("the step %s is deleted; each project's next deploy brings its own", step)
+		c.say("the step %s is deleted; each project's next deploy brings its own, and needs -secret-env again if that flag gave it "+
+			"secrets", step)
 	}
 	if !f.yes && c.typed && !c.confirm("Go on?") {
 		c.say("meshnode: nothing was changed")
@@ -93,7 +94,7 @@ func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, 
 }
 
 // moveApps carries a split out. Until its last step it can be repeated.
-func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner, plan identity.Split) error {
+func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner, plan identity.Split) (err error) {
 	onlyFailures := *f.changeFlags
 	onlyFailures.target = &target{json: true}
 	client, quietly := r.Client, onlyFailures.newRunner(ctx, c, r.Client, wording{})
@@ -107,14 +108,20 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 			sharing = append(sharing, name)
 		}
 	}
-	quietly.Each(ctx, plan.Steps, rollout.Operation{Send: sendDelete})
-	quietly.Each(ctx, sharing, rollout.Operation{Send: sendStop})
-	if err = errors.New("the split has not begun"); quietly.Succeeded() {
-		err = copyToNewProject(ctx, c, client, plan, before)
+	defer func() {
+		if err != nil || !r.Succeeded() { // also after Ctrl-C
+			again := context.WithoutCancel(ctx)
+			onlyFailures.newRunner(again, c, client, wording{}).Each(again, sharing, rollout.Operation{Send: restartStopped})
+		}
+	}()
+	if quietly.Each(ctx, sharing, rollout.Operation{Send: sendStop}); !quietly.Succeeded() {
+		return errors.New("the split has not begun")
 	}
-	if err != nil {
-		r.Each(ctx, sharing, rollout.Operation{Send: restartStopped})
+	if err := copyToNewProject(ctx, c, client, plan, before); err != nil {
 		return err
+	}
+	if quietly.Each(ctx, plan.Steps, rollout.Operation{Send: sendDelete}); !quietly.Succeeded() {
+		return errors.New("no app has moved, because a step is left")
 	}
 	have, err := client.Apps(ctx, plan.Leaves.Apps)
 	var apps []spec.App
@@ -135,8 +142,7 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 }
 
 // copyToNewProject gives the new project a copy of its shared paths on each server. Of a folder that both sides list, it gets the files
-// that are
-// not older than its first release.
+// that are not older than its first release.
 func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan identity.Split, apps api.Apps) error {
 	uses := func(names []string, folder, rel string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {

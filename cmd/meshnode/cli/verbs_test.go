@@ -262,7 +262,8 @@ func TestForceLeave(t *testing.T) {
 
 func TestKey(t *testing.T) {
 	term := online(t, &fakeNode{})
-	const keep = "keep a copy of the new key, cluster.key in a server's data folder: later backups need it\n"
+	const keep = "keep a copy of the new key, cluster.key in a server's data folder: later backups need it. " +
+		"Keep the former one for earlier backups\n"
 	term.expect(t, "key rotate", exitDone, "the cluster key is replaced on 2 servers\n", keep)
 	term.expect(t, "key rotate -force", exitDone,
 		"the cluster key is replaced on 2 servers; to be admitted again: web-2; to be given another certificate: deploy\n", keep)

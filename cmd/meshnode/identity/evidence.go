@@ -91,8 +91,12 @@ func (c Claim) judge(p api.Project) verdict {
 		return isOther
 	case len(p.Apps) == 0:
 		return c.judgeDeleted(p, e, sameCode)
+	case sameCode && e.sharesApp && e.otherAddresses && c.mayBeNeighbor(p, e):
+		return inDoubt
 	case sameCode && e.sharesApp:
 		return isSame
+	case !sameCode && c.mayHaveMoved(p, e):
+		return inDoubt
 	case sameCode:
 		return c.judgeRenamed(p)
 	case e.otherRepository || e.otherPackage:
@@ -108,6 +112,26 @@ func (c Claim) judge(p api.Project) verdict {
 	}
 	return isOther
 }
+
+// mayBeNeighbor is for other hosts from the same place. That may be a second app file, or another project in the same folder of a CI
+// system.
+func (c Claim) mayBeNeighbor(p api.Project, e evidence) bool {
+	if c.Source.File == spec.NoFile || p.Source.File == spec.NoFile {
+		return false
+	}
+	namesOther := c.Source.Package != "" && !p.Source.Origins.SharesName(spec.Origins{c.Source.Package})
+	return p.Recorded && c.Source.File != p.Source.File ||
+		!e.sameRepository && !e.samePackage && (namesOther || slices.ContainsFunc(p.Apps, hasState))
+}
+
+// mayHaveMoved is for a project without a record that has exactly the folder's apps, while its repository or its hosts differ, not both.
+func (c Claim) mayHaveMoved(p api.Project, e evidence) bool {
+	return !p.Recorded && e.otherRepository != e.otherAddresses && !e.sameAddress && len(p.Apps) == len(c.AllNames) &&
+		!slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return !c.lists(p, a) }) &&
+		(e.sameFolder || slices.ContainsFunc(p.Apps, hasState))
+}
+
+func hasState(a api.Outline) bool { return a.HasState }
 
 func doubtIf(doubt bool) verdict {
 	if doubt {
@@ -126,19 +150,21 @@ func judgeOtherCode(e evidence) verdict {
 
 // judgeRenamed is for the same code with other names of apps: they were renamed, or this is a second instance.
 func (c Claim) judgeRenamed(p api.Project) verdict {
-	hasState := func(a api.Outline) bool { return a.HasState }
+	sameProgram := false // as one app file has for each of several customers
 	for _, former := range c.findRenamed(p) {
 		if former.Kind == "" || !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Kind == "" }) {
-			return isSame
+			if sameProgram = true; len(former.Sites)+len(former.Ports) > 0 {
+				return isSame
+			}
 		}
 	}
-	return doubtIf(c.Source.File != spec.NoFile && p.Recorded && c.Source.File == p.Source.File &&
+	return doubtIf(sameProgram || c.Source.File != spec.NoFile && p.Recorded && c.Source.File == p.Source.File &&
 		slices.ContainsFunc(p.Apps, hasState) && slices.ContainsFunc(c.Apps, hasState))
 }
 
 // judgeDeleted is for a project of which only shared files are left.
 func (c Claim) judgeDeleted(p api.Project, e evidence, sameCode bool) verdict {
-	sharesName := slices.Contains(c.AllNames, p.Name) || slices.Contains(c.AllNames, p.Source.MainApp)
+	sharesName := slices.Contains(c.AllNames, p.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, p.Source.MainApp))
 	switch noFile := c.Source.File == spec.NoFile; {
 	case sameCode && sharesName:
 		return isSame
@@ -165,7 +191,9 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 	replaces := func(app, old api.Outline) bool {
 		same, _ := compareAddresses([]api.Outline{app}, []api.Outline{old})
 		hasAddress := len(app.Sites)+len(app.Ports)+len(old.Sites)+len(old.Ports) > 0
-		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return spec.AnswersTo(p.Name, a.Name, app.Name) })
+		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { // a rename that was taken back has left its app stopped
+			return spec.AnswersTo(p.Name, a.Name, app.Name) && (!a.Stopped || old.Stopped)
+		})
 		return isNew && !c.lists(p, old) && app.Kind == old.Kind &&
 			(same || !hasAddress && app.Program == old.Program && (!p.Recorded || c.Source.File == p.Source.File))
 	}
@@ -176,8 +204,7 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 			former = running // the others are of earlier renames
 		}
 		if len(former) == 1 && !slices.ContainsFunc(c.Apps, func(o api.Outline) bool {
-			return o.Name != app.Name &&
-				replaces(o, former[0])
+			return o.Name != app.Name && replaces(o, former[0])
 		}) {
 			pairs[app.Name] = former[0]
 		}

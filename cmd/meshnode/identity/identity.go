@@ -172,6 +172,7 @@ func (c Claim) nameApps(id *Decision, own []api.Project, all api.Projects) {
 	for _, p := range append(c.findForeignInPlace(all), all.Projects...) {
 		for _, a := range p.Apps {
 			taken[a.Name] = true
+			taken[p.Name] = taken[p.Name] || p.Name != id.Project // commands take the names of projects too
 		}
 	}
 	id.Names = make(map[string]string)
@@ -225,8 +226,11 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 	if c.Source.File == spec.NoFile {
 		names = slices.Insert(own, 0, c.Source.MainApp)
 	}
+	isUnused := func(name string) bool {
+		return c.isFree(name, all) && !(all.Recording && slices.Contains(all.Folders, foldername.Of(name)))
+	}
 	for n := 2; ; n++ {
-		if i := slices.IndexFunc(names, func(name string) bool { return c.isFree(name, all) }); i >= 0 {
+		if i := slices.IndexFunc(names, isUnused); i >= 0 {
 			return names[i], nil
 		}
 		names = []string{fmt.Sprintf("%.90s-%d", c.Source.MainApp, n)}
@@ -268,7 +272,9 @@ func (c Claim) refuseMerged(p api.Project) error {
 		case p.Recorded || a.Kind != "" || a.Stopped || a.From == "":
 		case isMine && c.lists(p, a):
 			mine = &p.Apps[i]
-		case !isMine && !c.lists(p, a):
+		case !isMine && !c.lists(p, a) && !slices.ContainsFunc(p.Apps, func(own api.Outline) bool {
+			return own.Kind == "" && c.lists(p, own) && own.Earlier.Shares(from)
+		}):
 			foreign = &p.Apps[i]
 		}
 	}

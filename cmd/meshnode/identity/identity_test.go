@@ -82,3 +82,49 @@ func TestFolderThatAnOlderVersionHasLeft(t *testing.T) {
 		t.Errorf("a repository of another name: got %v", err)
 	}
 }
+
+func TestFoldersThatLookAlike(t *testing.T) {
+	const repository, shop, blog = "git.test/team/shop /ci", "migrate web@shop.test", "migrate web@blog.test"
+	project := func(origins, pkg, apps string, recorded bool, change func([]api.Outline)) api.Project {
+		p := api.Project{Name: "shop", Recorded: recorded, Apps: outlines(apps), Source: claimOf(origins, pkg, apps).Source}
+		if change != nil {
+			change(p.Apps)
+		}
+		return p
+	}
+	otherFile, otherBot := claimOf(repository, "shop", blog), claimOf(repository, "shop", "globex")
+	otherFile.Source.File, otherBot.Apps[0].Program = "blog.yaml", "acme"
+	for name, c := range map[string]struct {
+		project api.Project
+		claim   Claim
+		want    string
+	}{
+		"one folder of CI, before the record": {project("/ci", "", shop, false, nil), claimOf("/ci", "blog", blog), "may be this one"},
+		"one folder of CI, without packages":  {project("/ci", "", shop, true, nil), claimOf("/ci", "", blog), "may be this one"},
+		"a second app file":                   {project(repository, "shop", shop, true, nil), otherFile, "may be this one"},
+		"one program for two customers":       {project(repository, "shop", "acme", true, nil), otherBot, "may be this one"},
+		"a renamed repository without a host": {project(repository, "", "bot", false, nil), claimOf("git.test/team/bot /ci", "", "bot"),
+			"may be this one"},
+		"a new folder and a new host": {project("/ci/1", "", shop, false, nil), claimOf("/ci/2", "", blog), "may be this one"},
+		"an app named like a project": {project(repository, "shop", shop, true, nil), claimOf("git.test/team/blog", "blog", "shop"),
+			"blog/shop"},
+		"a rename after its rollback": {
+			project(repository, "shop", "store@shop.test web@shop.test", true, func(apps []api.Outline) { apps[0].Stopped = true }),
+			claimOf(repository, "shop", "store@shop.test"), "map[store:web]"},
+		"a dropped app that came from CI": {project(repository, "", "cron web@shop.test", false, func(apps []api.Outline) {
+			apps[0].From, apps[1].From, apps[1].Earlier = "/workspace", "git.test/team/shop", spec.Origins{"/workspace"}
+		}), claimOf(repository, "", "web@shop.test"), "map[web:web] map[] <nil>"},
+	} {
+		id, err := Identify(c.claim, api.Projects{Projects: []api.Project{c.project}})
+		if got := fmt.Sprint(id.Names, id.Renamed, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s; want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestPackageNameDoesNotClaimALeftFolder(t *testing.T) {
+	id, err := Identify(claimOf("git.test/team/blog", "@team/api", "web"), api.Projects{Folders: []string{"api"}, Recording: true})
+	if err != nil || id.Project != "blog" {
+		t.Errorf("got %q, %v; want blog", id.Project, err)
+	}
+}

@@ -46,7 +46,7 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wante
 		back := now.Clone()
 		switch past, kept := c.Past(undo.App, undo.Release); {
 		case undo.Release == 0 || undo.Release == now.Release:
-			back.Stopped = undo.Release == 0
+			back.Stopped = undo.Release == 0 && !(now.LooksLikeStep() && now.Step.State == spec.Running) // half a migration is the worst
 		case !kept:
 			return nil, fmt.Errorf("release %d of %s is not kept any more", undo.Release, undo.App)
 		default:

@@ -38,7 +38,7 @@ func (d *Folder) Resolve(name string) (*Folder, string, error) {
 func (d *Folder) Root() (*os.Root, error) { return os.OpenRoot("/proc/self/fd/" + strconv.Itoa(d.fd)) }
 
 // Copy copies a file, a link or a folder to another disk, with owners, modes and times. It skips files whose copy has their size and time,
-// so a second call brings only what has changed.
+// or is newer. So a second call brings only what has changed, and spares what was written to the copy.
 func (d *Folder) Copy(name string, into *Folder, as string) error {
 	st, err := d.Stat(name)
 	if err != nil {
@@ -58,7 +58,8 @@ func (d *Folder) Copy(name string, into *Folder, as string) error {
 		return errors.Join(into.RemoveAll(as), into.Symlink(d.Leads(name), as),
 			into.fail("chown", as, unix.Fchownat(into.fd, as, owner, group, unix.AT_SYMLINK_NOFOLLOW)))
 	case unix.S_IFREG:
-		if there, err := into.Stat(as); err == nil && there.Size == st.Size && there.Mtim == st.Mtim {
+		if there, err := into.Stat(as); err == nil && (there.Size == st.Size && there.Mtim == st.Mtim ||
+			there.Mtim.Nano() > st.Mtim.Nano()) {
 			return nil
 		}
 		return d.copyFile(name, into, as, owner, group)

@@ -206,6 +206,7 @@ func (h *handOvers) enter(u *usage, worker supervisor.Spec) error {
 	if u.Last[worker.App] = next; !known {
 		next.Shared = slices.Clone(next.Shared)
 		u.Folders = append(u.Folders, next)
+		h.forgetDroppedSeeds(u, next)
 	}
 	if err := h.save(u); err != nil && !known && len(next.Shared) > 0 { // else a full disk is no reason not to start
 		u.Folders, u.Last[worker.App] = folders, last

@@ -36,6 +36,17 @@ func (h *handOvers) noteSeeded(u *usage, f supervisor.Files, paths ...string) {
 	u.Seeded = seeded
 }
 
+// forgetDroppedSeeds lets the files that a new release lacks count as data, because no deploy would bring them back.
+func (h *handOvers) forgetDroppedSeeds(u *usage, f supervisor.Files) {
+	if len(u.Seeded) == 0 {
+		return
+	}
+	name, _ := bundle.ParseName(f.Bundle)
+	deployed, _ := h.d.depot.Times(name, h.d.beside(f.Folder, ledgersFolder))
+	u.Seeded = maps.Clone(u.Seeded) // readShared has handed it out
+	maps.DeleteFunc(u.Seeded, func(rel string, _ int64) bool { _, has := deployed[rel]; return !has })
+}
+
 // sharedState is what a project's usage says at one moment.
 type sharedState struct {
 	seeded map[string]int64
