@@ -149,7 +149,12 @@ func (c *tenantCluster) Apps() (apps []tenants.App) {
 		app := tenants.App{Name: a.App, Project: a.Project, IsSite: len(a.URLs) > 0}
 		folders, variables := c.workersOf(a.App)
 		if a.Step != "" { // a command has what its next run would have
-			variables = strings.Fields(c.nodes[0].Must("exec", fmt.Sprint(a.ID), "--", "env").Out)
+			r := c.nodes[0].Run("exec", fmt.Sprint(a.ID), "--", "env")
+			if strings.Contains(r.Err, "no worker has started on them") { // it has moved, and is checked after its first run there
+				continue
+			} else if variables = strings.Fields(r.Out); r.Code != 0 {
+				c.t.Fatalf("exec %s: %s", a.App, r.Err)
+			}
 		}
 		for _, variable := range variables {
 			if name, value, _ := strings.Cut(variable, "="); name == "OWNER" {
