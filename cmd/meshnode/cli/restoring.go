@@ -290,7 +290,8 @@ func (r *restoration) change(from *snapshotFile, servers successors) appVerb {
 			if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(e.Message, name) {
 				err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
 			}
-			if awaitsFiles[name] = changed.AwaitsFiles; changed.AwaitsFiles && !want.Stopped {
+			// A snapshot of the configuration alone has no summary. Scripts restore it, and then deploy.
+			if awaitsFiles[name] = changed.AwaitsFiles; changed.AwaitsFiles && !want.Stopped && from.Node != "" {
 				r.missing = append(r.missing, "the files of "+name)
 			}
 			return changed, err
