@@ -48,9 +48,10 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, tell bool) erro
 // another one, or fails: what it asked for counts only where no worker runs.
 func findClosedPorts(d api.Description, nodes []api.NodeProgress) (why []string, everywhere bool) {
 	everywhere = true
+	isSite := len(d.App.Web.Hosts)+len(d.App.Web.Paths) > 0 // many sites listen on 3000, and their clients come by the host
 	for _, n := range nodes {
 		i := slices.IndexFunc(d.Listeners, func(l api.Listener) bool {
-			return l.Node == n.Node && l.State == api.ListenerFailed && (!l.Learned || n.Want == 0)
+			return l.Node == n.Node && l.State == api.ListenerFailed && (!l.Learned || n.Want == 0 && !isSite)
 		})
 		if i >= 0 {
 			why = append(why, fmt.Sprintf("%s: %s is not open: %s", n.Node, d.Listeners[i].Addr, d.Listeners[i].Error))
