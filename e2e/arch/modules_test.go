@@ -39,6 +39,7 @@ var modules = map[string]string{
 	"github.com/pires/go-proxyproto":        "the two forms of PROXY protocol headers, with their odd corners",
 	"github.com/PlakarKorp/go-cdc-chunkers": "cuts files where their content says so, as FastCDC does",
 	"github.com/git-pkgs/gitignore":         "the rules of .gitignore, with git's own tests",
+	"github.com/Masterminds/semver/v3":      "ranges of versions as npm writes them, for engines and .nvmrc",
 	"golang.org/x/sync":                     "goroutines that end with the first failure",
 	"golang.org/x/time":                     "a limit on bytes per second",
 	"github.com/prometheus/client_golang":   "/metrics in the form that everybody scrapes",

@@ -203,7 +203,16 @@ func (n *Node) RunBy(program string, args ...string) Result {
 
 // RunIn is RunBy with a working directory.
 func (n *Node) RunIn(dir, program string, args ...string) Result {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	return n.runWithin(time.Minute, dir, program, args...)
+}
+
+// RunLong runs a verb in a folder, with time for an install and a build.
+func (n *Node) RunLong(dir string, args ...string) Result {
+	return n.runWithin(10*time.Minute, dir, Binary(n.lab.t), args...)
+}
+
+func (n *Node) runWithin(limit time.Duration, dir, program string, args ...string) Result {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	c := exec.CommandContext(ctx, program, args...)
 	c.Env = append(cleanEnviron(), "MESHNODE_DATA_DIR="+n.Dir)

@@ -79,7 +79,7 @@ func TestServerBuildsWhatDoesNotFit(t *testing.T) {
 	m.expect("rm -r node_modules dist; meshnode deploy -settle 0 -build-on server -build ''", 0, "npm run build", "run 3")
 	m.expect("meshnode deploy -dry-run", 0, "a server would install and build")
 	m.expect("meshnode audit", 0, "build shop")
-	m.expect("rm package-lock.json; meshnode deploy", 1, "installs by the lock file")
+	m.expect("rm package-lock.json; meshnode deploy -settle 0", 0, "has no lock file", "npm install")
 }
 
 func TestBuildGetsAllThatItNeeds(t *testing.T) {
@@ -101,7 +101,7 @@ func TestBuildGetsAllThatItNeeds(t *testing.T) {
 	m.expect(`npm pack --silent ../tool; mv node_modules ..; npm install --offline --package-lock-only --silent; mv ../node_modules .`, 0)
 
 	const deploy = "meshnode deploy -settle 0 -i 1 "
-	m.expect("mv node_modules ..; TOKEN=t "+deploy+"-secret-env TOKEN -env NODE_ENV=production; mv ../node_modules .", 0)
+	m.expect("mv node_modules ..; TOKEN=t "+deploy+"-secret-env TOKEN -build true; mv ../node_modules .", 0)
 	m.expect(deploy+`-build 'echo "token [$TOKEN]"'`, 0, "token []", "with the app's secrets: -build-on server")
 	m.expect(deploy+"-build-on auto -build 'npm ci && npm run build && echo built for [$NODE_ENV]'", 0, "so h1 installs and builds",
 		"built for [production]")

@@ -12,6 +12,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/registry"
 	"meshnode/e2e/traffic"
 )
 
@@ -89,7 +90,7 @@ func (m *laptop) countSentBytes() (sum int) {
 func TestProjectsFromAMac(t *testing.T) {
 	for _, p := range macProjects() {
 		t.Run(p.name, func(t *testing.T) {
-			l, nodes := startClusterWithRegistry(t, 2)
+			l, nodes := registry.StartCluster(t, 2)
 			m := newLaptop(t, l, nodes[0])
 			m.useSSH(nodes)
 			m.useProject(p)
@@ -146,7 +147,7 @@ func measureWhile(t *testing.T, l *lab.Lab, n *lab.Node, event func()) (times []
 
 // The builds are those of another project, so that the same workers answer throughout. Each installs and builds from nothing.
 func TestBuildLeavesTheWorkersAlone(t *testing.T) {
-	l, nodes := startClusterWithRegistry(t, 1)
+	l, nodes := registry.StartCluster(t, 1)
 	m := newLaptop(t, l, nodes[0])
 	m.useCertificate("admin", m.N)
 	m.useProject(nextProject())

@@ -25,6 +25,7 @@ type Client struct {
 
 	http    *http.Client
 	patient *http.Client // for transfers, whose answer may wait for a slow disk
+	uploads *http.Client // for chunks, which may wait in the buffers of ssh behind others
 	change  func()
 }
 
@@ -45,6 +46,9 @@ func NewClient(dial func(ctx context.Context) (net.Conn, error)) *Client {
 	c.patient = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTime,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }, DisableKeepAlives: true,
 		DisableCompression: true}}
+	c.uploads = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTime,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }, MaxIdleConnsPerHost: 16,
+		IdleConnTimeout: 30 * time.Second, DisableCompression: true}}
 	return c
 }
 
@@ -52,7 +56,10 @@ func NewClient(dial func(ctx context.Context) (net.Conn, error)) *Client {
 func (c *Client) BeforeChange(f func()) { c.change = f }
 
 // Close closes the idle connections.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.http.CloseIdleConnections()
+	c.uploads.CloseIdleConnections()
+}
 
 // Ask has an operation carried out by the client's node; parts are the open parts of its path, in their order.
 func Ask[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in In, parts ...string) (answer Out, err error) {
@@ -130,6 +137,9 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, aft
 	}
 	if after != "" {
 		request.Header.Set(afterHeader, after)
+	}
+	if strings.HasPrefix(path, "/v1/chunks") && len(body) > 1<<10 { // the empty question that begins a deploy finds a node that hangs
+		return c.do(request, c.uploads)
 	}
 	return c.do(request, c.http)
 }

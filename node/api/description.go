@@ -17,6 +17,7 @@ type Description struct {
 	Warnings  []Warning     `json:"warnings,omitempty"`
 	From      string        `json:"from,omitempty"`     // the repository or folder that it was deployed from, if known
 	Start     bool          `json:"start,omitempty"`    // it runs what the project's package.json starts
+	Kind      string        `json:"kind,omitempty"`     // the kind of project, if that has decided what runs
 	BuildOn   string        `json:"build_on,omitempty"` // `server` or `here`, as -build-on has said; `auto` if a server had to build
 }
 

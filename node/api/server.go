@@ -176,7 +176,7 @@ func (s *Server) guarded(route Route) http.HandlerFunc {
 
 // tell adds to an entry what a refused request was about.
 func (r Route) tell(w http.ResponseWriter, from *http.Request, rec *draft) {
-	if body, err := readBody(w, from); err == nil && r.about != nil {
+	if body, err := readBody(w, from, false); err == nil && r.about != nil {
 		r.about(Request{http: from, body: body, record: rec})
 		rec.misread("")
 	}
@@ -230,7 +230,7 @@ func (r Route) pour(ctx context.Context, w http.ResponseWriter, b Blob) error {
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, route Route, rec *draft) (value any, err error) {
 	err = errBroke // what a handler that panics leaves
 	defer func() { s.finish(rec, value, err) }()
-	body, failed := readBody(w, r)
+	body, failed := readBody(w, r, route.pattern == OpKeepChunks.pattern)
 	if failed != nil {
 		return nil, failed
 	}
@@ -265,12 +265,18 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 
 // readBody reads the whole body within its time limit. The limit is lifted afterwards: left in place it would end the
 // request's context while a backend is still at work.
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+func readBody(w http.ResponseWriter, r *http.Request, isUpload bool) ([]byte, error) {
 	control := http.NewResponseController(w)
 	if err := control.SetReadDeadline(time.Now().Add(bodyTime)); err != nil {
 		return nil, fmt.Errorf("limit the time for the request: %w", err)
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	var from io.Reader = http.MaxBytesReader(w, r.Body, maxBody)
+	if isUpload { // a slow line is no fault
+		stream := &movingStream{w: w, body: from}
+		defer stream.renew()
+		from = stream
+	}
+	body, err := io.ReadAll(from)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):

@@ -35,7 +35,12 @@ type Builder struct {
 	Platform  string `json:"platform"` // such as linux/amd64
 	NodeJS    string `json:"nodejs"`   // empty = it has none
 	NoWorkers bool   `json:"no_workers"`
+	// Tools are those of BuildTools that it has. It is nil if the server knows none of the fields that BuildRequest may omit.
+	Tools []string `json:"tools"`
 }
+
+// BuildTools are the programs that a build can add to a release.
+func BuildTools() []string { return []string{"pnpm", "yarn", "bun", "deno"} }
 
 // BuildRequest asks a server to make a release's files from sources that it has been sent. Folders are relative to the project's top.
 type BuildRequest struct {
@@ -45,6 +50,12 @@ type BuildRequest struct {
 	Builds   []string `json:"builds"`   // folders in which App.Bundle.Build runs, or else the script "build" of their package.json
 	Ignore   []string `json:"ignore"`   // lines of an ignore file, for the result
 	Memory   uint64   `json:"memory"`   // bytes; 0 = the server decides
+	// NodeRanges are what the version of Node.js must satisfy, the most important first.
+	NodeRanges []string `json:"node_ranges,omitempty"`
+	// Tools are those of BuildTools that workers need.
+	Tools []string `json:"tools,omitempty"`
+	// Outputs must exist after the build.
+	Outputs []string `json:"outputs,omitempty"`
 }
 
 func (r BuildRequest) note(to *draft) { to.about(r.App.Name) }
@@ -56,4 +67,6 @@ type BuildResult struct {
 	Bytes int64    `json:"bytes"`
 	Notes []string `json:"notes"`
 	Nodes []string `json:"nodes"` // see bundle.Result
+	// Loaders are the files of Yarn's Plug'n'Play.
+	Loaders []string `json:"loaders,omitempty"`
 }

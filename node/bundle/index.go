@@ -30,6 +30,7 @@ type Root struct {
 	Native  []Native `json:"native,omitempty"`
 	From    string   `json:"from,omitempty"`     // From names the repository or folder that was packed.
 	Start   bool     `json:"start,omitempty"`    // Start: what runs is what the package.json in it starts.
+	Kind    string   `json:"kind,omitempty"`     // Kind is the kind of project that has decided what runs; empty if the operator has.
 	BuildOn string   `json:"build_on,omitempty"` // BuildOn is where the operator wants it built, for the next deploy to go by.
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"meshnode/node/host/rights"
+	"meshnode/store/spec"
 )
 
 // Native is what machine code a package of npm has: such modules run where they were built for, and nowhere else.
@@ -23,6 +24,8 @@ type Native struct {
 	Platforms []string `json:"platforms"` // Platforms are such as linux/amd64.
 	// Node is the version of Node.js that they were installed with, where they are bound to its major number; empty where any will do.
 	Node string `json:"node,omitempty"`
+	// Own says that Package is the path of a program of the project itself, which no install would replace.
+	Own bool `json:"own,omitempty"`
 }
 
 // maxNative is the largest number of packages that are looked at (count).
@@ -37,16 +40,20 @@ func nativeIn(f *folder, node string) []Native {
 	var names []string
 	for _, one := range f.files {
 		isModule := path.Ext(one.Path) == ".node"
-		if !one.Mode.IsRegular() || !isModule && !isPlatformProgram(one) {
+		if !one.Mode.IsRegular() || !isModule && !f.isPlatformProgram(one) {
 			continue
 		}
 		name := packageOf(one.Path)
+		own := name == "." && !isModule
+		if own {
+			name = one.Path
+		}
 		platform, bound := platformOf(filepath.Join(f.dir, filepath.FromSlash(one.Path)))
 		if platform == "" || byName[name] == nil && len(names) == maxNative || !strings.HasPrefix(platform, "linux/") && f.forOthers(one.Path) {
 			continue
 		}
 		if byName[name] == nil {
-			byName[name] = &Native{Package: name}
+			byName[name] = &Native{Package: name, Own: own}
 			names = append(names, name)
 		}
 		n := byName[name]
@@ -73,9 +80,18 @@ func FindNative(dir, node string) ([]Native, error) {
 	return nativeIn(f, node), nil
 }
 
-// isPlatformProgram reports whether a file is a program in a package for one platform, such as @esbuild/darwin-arm64/bin/esbuild.
-func isPlatformProgram(f File) bool {
-	return f.Mode&0o100 != 0 && ofPlatform.MatchString(fullPackageOf(f.Path))
+// isPlatformProgram reports whether a file may be a program for one platform: the project's own, one in a package like
+// @esbuild/darwin-arm64, or one that an install script may have fetched. Other packages bring the same helpers to every platform.
+func (f *folder) isPlatformProgram(file File) bool {
+	name := fullPackageOf(file.Path)
+	if file.Mode&0o100 == 0 || name == "." || ofPlatform.MatchString(name) {
+		return file.Mode&0o100 != 0 && !spec.Within(file.Path, spec.ToolsFolder)
+	}
+	text, _ := readSmall(filepath.Join(f.dir, file.Path[:strings.LastIndex(file.Path, "node_modules/")], "node_modules", name, "package.json"))
+	var m struct {
+		Scripts struct{ Preinstall, Install, Postinstall string }
+	}
+	return json.Unmarshal(text, &m) == nil && m.Scripts.Preinstall+m.Scripts.Install+m.Scripts.Postinstall != ""
 }
 
 // packageOf is the package of npm that a file belongs to, without its platform; "." for the app itself.
@@ -151,6 +167,8 @@ func (r Root) Unfit(platform, node string) (out []string) {
 		with, _, _ := strings.Cut(strings.TrimPrefix(n.Node, "v"), ".")
 		var text string
 		switch {
+		case n.Own && !slices.Contains(n.Platforms, platform):
+			text = fmt.Sprintf("%s is a program for %s, and not for %s", n.Package, strings.Join(n.Platforms, ", "), platform)
 		case !slices.Contains(n.Platforms, platform):
 			text = fmt.Sprintf("%s was installed for %s, and not for %s", n.Package, strings.Join(n.Platforms, ", "), platform)
 		case major != "" && with != "" && major != with:
@@ -198,6 +216,15 @@ const OwnNode = "node_modules/.bin/node"
 func (f *folder) findNodes() (paths []string) {
 	for _, file := range f.files {
 		if strings.HasSuffix("/"+file.Path, "/"+OwnNode) && strings.Count(file.Path, "node_modules") == 1 && len(paths) < maxNative {
+			paths = append(paths, file.Path)
+		}
+	}
+	return paths
+}
+
+func (f *folder) findLoaders() (paths []string) {
+	for _, file := range f.files {
+		if base := path.Base(file.Path); (base == ".pnp.cjs" || base == ".pnp.loader.mjs") && len(paths) < maxNative {
 			paths = append(paths, file.Path)
 		}
 	}

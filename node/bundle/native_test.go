@@ -18,8 +18,13 @@ func TestModulesOfOtherPlatforms(t *testing.T) {
 	write(t, dir, "node_modules/@esbuild/darwin-arm64/bin/esbuild", "\xca\xfe\xba\xbe"+pad, 0o755)
 	write(t, dir, "node_modules/data-darwin/blob", "\xca\xfe\xba\xbe"+pad, 0o644)
 	write(t, dir, "node_modules/tool/program", "MZ"+pad, 0o755)
+	write(t, dir, "node_modules/fetched/package.json", `{"scripts": {"install": "node download.js"}}`, 0o644)
+	write(t, dir, "node_modules/fetched/program", "\xca\xfe\xba\xbe"+pad, 0o755)
+	write(t, dir, "server", "\xca\xfe\xba\xbe"+pad, 0o755)
 	got, err := FindNative(dir, "v20.0.0")
-	if want := "[{@esbuild [darwin] } {both [windows] } {not [windows] } {x [windows] }]"; err != nil || fmt.Sprint(got) != want {
+	const want = "[{@esbuild [darwin]  false} {both [windows]  false} {fetched [darwin]  false} {not [windows]  false} " +
+		"{x [windows]  false} {server [darwin]  true}]"
+	if err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v, want %s", got, err, want)
 	}
 	if got := (Root{Native: make([]Native, 6)}).Unfit("linux/amd64", ""); len(got) != 6 || got[5] != "and 1 more" {

@@ -34,6 +34,7 @@ type Source struct {
 	Secrets []string // Secrets are absolute paths of files that are known to hold secrets. Pack looks for more, and leaves all out.
 	Node    string   // Node is the version of Node.js that its modules were installed with, such as 20.11.1; empty = not known.
 	BuildOn string   // BuildOn goes into the Root.
+	Kind    string   // Kind goes into the Root.
 	// Screened says that files with secrets were left out before, so those that are there are meant to be.
 	Screened bool
 	// Accept may refuse the folder for its machine code, before anything is handed on; nil = it is taken.
@@ -58,6 +59,8 @@ type Result struct {
 	EnvFiles []string
 	// Nodes are the paths of Node.js programs that came as a package of npm.
 	Nodes []string
+	// Loaders are the paths of the files by which Yarn's Plug'n'Play finds packages.
+	Loaders []string
 }
 
 // Pack makes a bundle of a folder. It blocks until Keep has all chunks, or one call of it has failed.
@@ -73,7 +76,7 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	if f.bytes == 0 {
 		return Result{}, fmt.Errorf("there are no files in %s", f.dir)
 	}
-	root := Root{Version: formVersion, From: s.From, Start: s.Start, BuildOn: s.BuildOn, Native: nativeIn(f, s.Node)}
+	root := Root{Version: formVersion, From: s.From, Start: s.Start, Kind: s.Kind, BuildOn: s.BuildOn, Native: nativeIn(f, s.Node)}
 	if s.Accept != nil {
 		if err := s.Accept(root.Native); err != nil {
 			return Result{}, err
@@ -90,7 +93,8 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	}
 	x.Files = f.files
 	name, err := s.finish(ctx, root, x)
-	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.all(), EnvFiles: f.envFiles(), Nodes: f.findNodes()}, err
+	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.all(), EnvFiles: f.envFiles(), Nodes: f.findNodes(),
+		Loaders: f.findLoaders()}, err
 }
 
 // finish hands the index on, and last the root.

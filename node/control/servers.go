@@ -44,6 +44,10 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 	if err := c.checkFloating(in.Values[spec.SettingAddress]); err != nil {
 		return api.Change{}, err
 	}
+	if _, given := in.Values[spec.SettingNodeMirror]; given && !c.mayRecordProjects(c.gather(ctx, api.Brief())) {
+		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade and start all servers first",
+			"a server is down, or runs an older version of meshnode, which lacks %s", spec.SettingNodeMirror)
+	}
 	values := make(map[string]string)
 	for key, value := range in.Values {
 		if strings.HasPrefix(key, spec.DrainPrefix) {

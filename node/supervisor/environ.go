@@ -76,6 +76,9 @@ func appVariables(node []string, spec Spec, user *account, defaults []string) *v
 	v.setAll(user.env())
 	v.setAll(defaults)
 	v.setAll(spec.Env)
+	if len(spec.Tools) > 0 {
+		v.set("PATH", strings.Join(spec.Tools, ":")+":"+cmp.Or(v.values["PATH"], "/usr/local/bin:/usr/bin:/bin"))
+	}
 	if len(spec.Command) > 0 && strings.HasSuffix(spec.Command[0], "/node_modules/.bin/node") { // its children are to find the same Node.js
 		v.set("PATH", strings.TrimSuffix(filepath.Dir(spec.Command[0])+":"+v.values["PATH"], ":"))
 	}

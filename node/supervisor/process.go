@@ -106,7 +106,7 @@ func (s *slot) process(spec Spec, number int, run string) *process {
 
 // prepare chooses what the process needs before its fork, and returns the program's path.
 func (p *process) prepare() (string, error) {
-	path, err := Find(p.spec.Dir, p.spec.Command)
+	path, err := Find(p.spec.Dir, p.spec.Command, p.spec.Tools...)
 	if err == nil && p.spec.Mode != ModeCluster && p.spec.Serves {
 		err = p.choosePort()
 	}
@@ -114,7 +114,7 @@ func (p *process) prepare() (string, error) {
 }
 
 // Find returns the file of the program that a command starts in a folder, or says what of it is not on this server, and what to do.
-func Find(dir string, command []string) (string, error) {
+func Find(dir string, command []string, tools ...string) (string, error) {
 	if fi, err := os.Stat(dir); err != nil || !fi.IsDir() {
 		return "", fmt.Errorf("the app's folder %s is not on this server; copy the app here, to the same path", dir)
 	}
@@ -123,7 +123,7 @@ func Find(dir string, command []string) (string, error) {
 			return "", fmt.Errorf("%s is not on this server; copy the app here, to the same path", text)
 		}
 	}
-	return program(command[0], dir)
+	return program(findTool(command[0], tools), dir)
 }
 
 // choosePort finds a private port; in mode socket the worker inherits the socket that listens on it.

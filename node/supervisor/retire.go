@@ -144,6 +144,8 @@ func (p *process) awaited() string {
 		return "its health check does not pass: " + p.lastFailure()
 	case p.Mode == ModeSocket:
 		return "it does not accept connections on the socket that it inherits (" + p.Addr + ")"
+	case p.Mode == ModeCluster && p.spec.Site && p.asked.Load() && !p.hasFixedPort.Load():
+		return "it listens on a random port, which the site cannot reach (if it reads PORT, set that: -env PORT=3000)"
 	case p.Mode == ModeCluster && len(p.ownAddrs()) > 0:
 		return "it listens by itself on " + strings.Join(p.ownAddrs(), ", ") + " (run it in mode port)"
 	case p.Mode == ModeCluster:

@@ -22,6 +22,8 @@ type rise struct {
 	excused atomic.Bool  // its own word is not waited for any more
 	asked   atomic.Bool  // it asked over its channel for a TCP port
 	reports atomic.Bool  // it reports its load
+
+	hasFixedPort atomic.Bool // it was given a TCP port that it has named
 }
 
 // observe follows how the worker comes up, until dead.

@@ -322,6 +322,9 @@ func (h handler) Listen(q nodeipc.Query) nodeipc.Reply {
 	}
 	reply := h.p.place.router.Listen(h.p.Worker, q)
 	h.p.noteDenial(q, reply)
+	if reply.Errno == 0 && !q.UDP() && q.Port > 0 {
+		h.p.hasFixedPort.Store(true)
+	}
 	if reply.Errno == 0 {
 		h.p.note(func(r *record) { r.Listens = append(r.Listens, q) })
 	}
@@ -335,7 +338,11 @@ func (h handler) Unlisten(key string) {
 	h.p.place.router.Unlisten(h.p.Worker, key)
 }
 
-func (h handler) Listening() { h.p.opens() }
+func (h handler) Listening() {
+	if !h.p.spec.Site || h.p.hasFixedPort.Load() {
+		h.p.opens()
+	}
+}
 
 func (h handler) NotePulse() {
 	if h.p.place.overdue.Load() {

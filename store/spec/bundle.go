@@ -36,6 +36,14 @@ const (
 	InShared = "/@shared"
 )
 
+// Folders of a release that a build on a server adds.
+const (
+	// ToolsFolder has the package manager or runtime that workers need.
+	ToolsFolder = ".meshnode-tools"
+	// NodeFolder has the Node.js that the project asks for.
+	NodeFolder = ToolsFolder + "/node"
+)
+
 // MaxShared is the largest number of Bundle.SharedPaths (count).
 const MaxShared = 64
 

@@ -36,7 +36,12 @@ const (
 	SettingAddress = "address"
 	// SettingTargetLoad is the share of their cores, in percent, above which the servers are too few.
 	SettingTargetLoad = "target_load"
+	// SettingNodeMirror is where builds of Node.js come from, or NoMirror.
+	SettingNodeMirror = "node_mirror"
 )
+
+// NoMirror is the SettingNodeMirror with which all apps run on the servers' Node.js.
+const NoMirror = "off"
 
 // defaultCA is the directory of Let's Encrypt.
 const defaultCA = "https://acme-v02.api.letsencrypt.org/directory"
@@ -67,7 +72,7 @@ const MaxKeepAlive = 24 * time.Hour
 func defaults() map[string]string {
 	return map[string]string{SettingForward: ForwardTLS, SettingIdle: "0", SettingKeepAlive: "75s", SettingHTTPPort: "80",
 		SettingHTTPSPort: "443", SettingCA: defaultCA, SettingEmail: "", SettingEAB: "", SettingDeployRate: "10",
-		SettingTargetLoad: "60"}
+		SettingTargetLoad: "60", SettingNodeMirror: "https://nodejs.org/dist"}
 }
 
 // NormalSetting checks a setting and returns the value as it is kept: "" for the default.
@@ -109,6 +114,10 @@ func NormalSetting(key, value string) (string, error) {
 	case SettingEmail:
 		if value != "" && (len(value) > 254 || !settingEmail.MatchString(value)) {
 			return "", fmt.Errorf("%s: %q is no address like ops@example.com", key, clip(value))
+		}
+	case SettingNodeMirror:
+		if value != "" && value != NoMirror && (len(value) > 512 || !settingCA.MatchString(strings.Replace(value, "http:", "https:", 1))) {
+			return "", fmt.Errorf("%s: %q is neither an address like %s nor %s", key, clip(value), defaults()[key], NoMirror)
 		}
 	case SettingAddress:
 		return normalFloatingAddresses(value)
@@ -194,7 +203,7 @@ func normalEAB(value string) (string, error) {
 // SettingKeys lists the keys of all settings, sorted.
 func SettingKeys() []string {
 	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward,
-		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive, SettingTargetLoad}
+		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive, SettingNodeMirror, SettingTargetLoad}
 }
 
 // Setting returns the value of a setting, its default where it is not set.

@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/config/appfile"
+	"meshnode/node/config/shellline"
 	"meshnode/node/host/tool"
 	"meshnode/store/spec"
 )
@@ -46,9 +49,15 @@ func (f *deployFlags) leaveToServer(p *project.Project) {
 func (f *deployFlags) buildUnlessOnServer(ctx context.Context, c *console, client *api.Client, p *project.Project,
 	build string) (err error) {
 	f.server.command = build
-	if f.server.place == buildAuto && f.server.isAutomatic(p) && !p.HasModules() {
-		c.say("there is no node_modules here, so a server installs and builds")
-		f.leaveToServer(p)
+	if !p.OnServer && !p.Built && f.server.isAutomatic(p) {
+		why := lacksPackagesFor(p, build)
+		if f.server.place == buildAuto && !p.HasPackagesHere() {
+			why = "there is no node_modules here"
+		}
+		if why != "" && (f.server.place == buildAuto || !f.server.guarded) {
+			c.say("%s, so a server installs and builds", why)
+			f.leaveToServer(p)
+		}
 	}
 	if !p.OnServer && !p.Built && (build != "" || f.server.unbuilt) && f.server.isAutomatic(p) { // else Pack finds them on its way
 		found, _ := bundle.FindNative(p.InstallRoot(), localNodeVersion(ctx, c, p)) // Pack reports what cannot be read
@@ -61,7 +70,20 @@ func (f *deployFlags) buildUnlessOnServer(ctx context.Context, c *console, clien
 	case err != nil:
 		return err
 	}
-	return f.carryOut(ctx, c, p, build)
+	return f.carryOut(ctx, c, client, p, cmp.Or(build, f.server.here))
+}
+
+// buildForScript runs the build command of a folder without an app file. Its app is not known before, because it may come of the build.
+func (f *deployFlags) buildForScript(ctx context.Context, c *console, client *api.Client, p *project.Project, old spec.App) error {
+	early := spec.App{Name: "app", Command: []string{"node"}, Dir: p.Root, Env: old.Env}
+	if withFlags, err := f.app.Variables(early, c.environ); err == nil { // the error comes again with the app
+		early = withFlags
+	}
+	if old.Name == "" && project.ReadText(p.Root, "package.json") != "" {
+		f.server.variables = []string{"NODE_ENV=production"}
+	}
+	f.server.variables = append(f.server.variables, project.BuildVariables([]spec.App{early}, f.buildOr(old.Bundle.Build))...)
+	return f.buildUnlessOnServer(ctx, c, client, p, f.buildOr(old.Bundle.Build))
 }
 
 // localNodeVersion is that of the Node.js for which the project's modules were installed; "" if the project brings its own.
@@ -73,13 +95,28 @@ func localNodeVersion(ctx context.Context, c *console, p *project.Project) strin
 }
 
 // carryOut makes the files of a project, once.
-func (f *deployFlags) carryOut(ctx context.Context, c *console, p *project.Project, build string) error {
+func (f *deployFlags) carryOut(ctx context.Context, c *console, client *api.Client, p *project.Project, build string) error {
 	if build == "" || p.Built {
 		return nil
 	}
 	p.Built = true
 	c.say("%s", build)
-	code, err := tool.Run(ctx, []string{"sh", "-c", build}, p.Root, c.environ, c.errs)
+	server, _ := f.server.describe(ctx, client) // a command that needs its answer fails
+	m, _ := project.ReadManifest(p.Root)
+	env := slices.Concat(f.server.variables, project.BuildVariables(p.Apps, build), []string{"SOURCE_VERSION=" + readRevision(ctx, c, p),
+		"MESHNODE_ARCH=" + strings.TrimPrefix(server.Platform, "linux/")})
+	line := build
+	if c.variable("NODE_ENV") == "" && slices.Contains(env, "NODE_ENV=production") {
+		line, env = shellline.ClearNodeEnvOfInstalls(build), append(env, shellline.KeepDevPackages(build, m.Scripts)...)
+	}
+	// The shell's own variables go before the app's.
+	env = append(append(env, c.environ...), "PATH="+c.variable("PATH")+":"+filepath.Join(p.Root, "node_modules/.bin"))
+	code, err := tool.Run(ctx, []string{"sh", "-c", line}, p.Root, env, c.errs)
+	if p.Unbuilt = false; err == nil && code == 0 && f.server.here != "" {
+		if p.IncludeWorkspace(); p.FindMissing() != "" {
+			err = fmt.Errorf("it has made no %s; name the script to run, or a static site's folder with -root", p.FindMissing())
+		}
+	}
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d; nothing was deployed", code)
 	}
@@ -91,9 +128,9 @@ func (f *deployFlags) carryOut(ctx context.Context, c *console, p *project.Proje
 
 // completeRelease has a server build if it must, and gives the apps the Node.js that their files then have.
 func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *api.Client, p *project.Project,
-	apps []spec.App) (err error) {
+	apps []spec.App) error {
 	switch {
-	case p.OnServer && f.dryRun: // as it was the last time
+	case f.server.hasWork(p) && f.dryRun: // as it was the last time
 		for i, app := range apps { // these are the sources, and those the result
 			if old, to := p.Have[app.Name].Bundle, &apps[i].Bundle; !old.IsZero() {
 				to.Name, to.Files, to.Bytes = old.Name, old.Files, old.Bytes
@@ -103,14 +140,20 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 			if len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/"+bundle.OwnNode) {
 				p.Nodes = append(p.Nodes, strings.TrimPrefix(app.Command[0], spec.InRelease+"/"))
 			}
+			for _, word := range app.Command {
+				p.Loaders = append(p.Loaders, strings.TrimPrefix(word, spec.InRelease+"/"))
+			}
 		}
-	case p.OnServer:
-		if p.Nodes, err = f.server.run(ctx, c, client, apps, p.Have); err != nil {
+	case f.server.hasWork(p):
+		made, err := f.server.run(ctx, c, client, apps, p.Have)
+		if err != nil {
 			return err
+		} else if p.OnServer {
+			p.Nodes, p.Loaders = made.Nodes, made.Loaders
 		}
 	}
 	for i, app := range apps {
-		apps[i] = p.UseOwnNode(app)
+		apps[i] = p.WithPackages(p.UseOwnNode(app))
 	}
 	return nil
 }
@@ -121,4 +164,9 @@ func (f *deployFlags) suggestBuild(p *project.Project, err error) error {
 		p.Say("if the build makes the script, add -build 'npm run build', or -build-on server")
 	}
 	return err
+}
+
+// readRevision names the commit of the project; empty without git.
+func readRevision(ctx context.Context, c *console, p *project.Project) string {
+	return tool.Word(ctx, p.Root, c.environ, "git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")
 }

@@ -24,9 +24,10 @@ func deployVerb() verb {
 	return verb{
 		name: "deploy", args: "[folder|script|file] [-- args]", brief: "upload a project to every server and run it, without downtime",
 		more: []string{
-			"It uploads the folder with node_modules, except .git and what .meshnodeignore lists. If native",
-			"modules do not fit the servers, as from a Mac, a server installs and builds. The app file says",
-			"what to run. Without one, name a script, or the start script of package.json runs.",
+			"The app file says what to run. Without one, name a script, or the kind of project decides:",
+			"a start script, a Procfile, Next.js, Vite and others. The folder is uploaded with node_modules,",
+			"except .git and what .meshnodeignore lists. If packages or the build's output are missing, out",
+			"of date or made for a Mac, a server installs and builds.",
 			"",
 			"The apps of a file deploy as one unit, even if you interrupt this command. If one fails, all",
 			"go back. To go back later: meshnode rollback.",
@@ -129,7 +130,7 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		if err != nil {
 			return err
 		} else if f.dryRun {
-			return f.showDryRun(c, plan, p.OnServer)
+			return f.showDryRun(c, plan, f.server.hasWork(&p))
 		}
 		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it runs on these files already; for new processes: meshnode reload",
 			done: func(o rollout.Outcome) string {
@@ -140,10 +141,6 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			}})
 		if err == nil && !f.detach {
 			sayKeptAssets(ctx, c, client, p, apps)
-		}
-		if err != nil && p.LacksModules() {
-			c.say("there is no node_modules in %s, and package.json names dependencies: install them before, or with -build 'npm ci'; "+
-				"to have a server install them: -build-on server", p.Root)
 		}
 		return err
 	})
@@ -158,7 +155,7 @@ func (f *deployFlags) releaseApps(ctx context.Context, c *console, client *api.C
 		p.WarnOfStandalone(app)
 		old := p.Have[app.Name]
 		made.Project = cmp.Or(old.Bundle.Project, f.id.Project)
-		now := f.wanted(project.InRelease(p.WithPackages(app), p.Root), made).InStage(stage)
+		now := f.wanted(project.InRelease(app, p.Root), made).InStage(stage)
 		for i, shared := range now.Bundle.SharedPaths {
 			now.Bundle.SharedPaths[i] = path.Join(p.Within, shared)
 		}

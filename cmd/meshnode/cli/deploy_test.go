@@ -78,7 +78,10 @@ func TestOptionsPersist(t *testing.T) {
 		if code := term.execute(t.Context(), words); code != exitDone || len(f.started) != 1 {
 			t.Fatalf("meshnode %s: exit code %d, %d apps started\n%s", line, code, len(f.started), term.errs)
 		}
-		return told(f.started[0].App)
+		app := told(f.started[0].App)
+		delete(app.Env, "NODE_ENV") // only a first deploy sets these
+		delete(app.Env, "PORT")
+		return app
 	}
 	same := func(line string, want, got spec.App) {
 		t.Helper()

@@ -263,11 +263,11 @@ func TestInitOffersValidKeys(t *testing.T) {
 	withFile(t, term, "migrate.js", "")
 	commented := regexp.MustCompile(`(?m)^( +)(?:#|//) ([a-z_]+:|[-{])`)
 	for _, asYAML := range []bool{true, false} {
-		name, text := makeAppFile(term.dir, asYAML)
+		name, text, _ := makeAppFile(term.dir, asYAML)
 		withFile(t, term, name, commented.ReplaceAllString(text, "$1$2"))
 		term.expect(t, "validate "+name, exitDone, name+" is good: 2 apps: migrate, shop\n", "")
 	}
-	_, text := makeAppFile(term.dir, false)
+	_, text, _ := makeAppFile(term.dir, false)
 	withFile(t, term, "ecosystem.config.js", text)
 	if term.run(t, "validate ecosystem.config.js") != exitFailed || !strings.Contains(term.errs.String(), "cjs") {
 		t.Errorf("module.exports in an ES module: %s", term.errs)
@@ -417,7 +417,7 @@ func TestRunFile(t *testing.T) {
 
 func TestInitNamesTheAppAfterItsFolder(t *testing.T) {
 	for folder, want := range map[string]string{"Bob's app": "Bob-s-app", "all": "all-app", "läden": "läden", "+": "app"} {
-		if _, text := makeAppFile(filepath.Join(t.TempDir(), folder), true); !strings.Contains(text, "name: '"+want+"'") {
+		if _, text, _ := makeAppFile(filepath.Join(t.TempDir(), folder), true); !strings.Contains(text, "name: '"+want+"'") {
 			t.Errorf("%s: want %s in:\n%s", folder, want, text)
 		}
 	}

@@ -11,8 +11,10 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
@@ -23,7 +25,7 @@ func initVerb() verb {
 		name: "init", aliases: []string{"ecosystem"}, brief: "write an app file to start from",
 		more: []string{
 			"It writes ecosystem.config.js (.cjs in an ES module), or meshnode.yaml with -yaml, and replaces",
-			"or overrides no app file. The app's name and script come from package.json.",
+			"or overrides no app file. It says what deploy would run in this folder.",
 		},
 		examples: []string{"meshnode init", "meshnode init -yaml"},
 		declare: func(set *flag.FlagSet) action {
@@ -35,7 +37,10 @@ func initVerb() verb {
 						return err
 					}
 				}
-				name, text := makeAppFile(c.dir, asYAML)
+				if _, err := project.ReadManifest(c.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+					return err
+				}
+				name, text, unknown := makeAppFile(c.dir, asYAML)
 				path := c.path(name)
 				next := "meshnode deploy"
 				switch other := c.usualFile(); {
@@ -56,6 +61,11 @@ func initVerb() verb {
 				if err := errors.Join(err, f.Close()); err != nil {
 					return fmt.Errorf("write the app file: %w", err)
 				}
+				if errors.Is(unknown, kinds.ErrNoKind) {
+					c.say("warning: nothing to run was found here; fill in the key script")
+				} else if unknown != nil {
+					c.say("warning: the file has no script, because %v", unknown)
+				}
 				return c.print("%s is written; check it, then: %s", path, next)
 			}
 		},
@@ -65,72 +75,137 @@ func initVerb() verb {
 // rankAppFile is a file's place among those that deploy looks for.
 func rankAppFile(name string) int { return slices.Index(appfile.Names(), strings.ToLower(name)) }
 
-// plainWord needs no quoting in either kind of file.
-var plainWord = regexp.MustCompile(`^[A-Za-z.][\w./-]*$`)
-
 var notInName = regexp.MustCompile(`[^\pL\pN._-]+`)
 
-// makeAppFile takes the app's name and script from the folder. With one name for all, a second project would replace the first.
-func makeAppFile(dir string, asYAML bool) (file, text string) {
-	m, _ := project.ReadManifest(dir) // a folder without one has the defaults
+// makeAppFile writes down what deploy would run in a folder. unknown says why it has no script. With one name for all, a second project
+// would replace the first.
+func makeAppFile(dir string, asYAML bool) (file, text string, unknown error) {
+	m, _ := project.ReadManifest(dir) // Detect reports it
 	name := strings.Trim(notInName.ReplaceAllString(path.Base(cmp.Or(m.Name, dir)), "-"), "-.")
 	if spec.ValidateName(name) != nil {
 		name += "-app"
 	}
 	name = strings.TrimPrefix(name, "-")
-	script, args := m.Start(dir, true)
-	start := strings.Join(append([]string{script}, args...), " ")
-	// As one line, a script with arguments would be taken for a shell command.
-	if len(args) > 0 && strings.HasPrefix(m.Scripts["start"], "node "+script) {
-		start = "npm start"
+	appDir, unknown := kinds.FindApp(dir)
+	var r kinds.Recipe
+	if unknown == nil {
+		r, unknown = kinds.Detect(appDir, true)
 	}
-	if !plainWord.MatchString(strings.ReplaceAll(start, " ", "")) {
-		start = "server.js"
-	}
-	file, text = "ecosystem.config.js", exampleScript
-	if asYAML {
-		file, text = "meshnode.yaml", exampleYAML
+	form := scriptForm
+	if file = "ecosystem.config.js"; asYAML {
+		file, form = "meshnode.yaml", yamlForm
 	} else if m.Type == "module" {
 		file = "ecosystem.config.cjs"
 	}
-	return file, fmt.Sprintf(text, name, start)
+	var common []string
+	if appDir != dir && appDir != "" {
+		common = append(common, "cwd: "+form.quote(strings.TrimPrefix(appDir, dir+"/")))
+	}
+	const production = "env: { NODE_ENV: 'production' }"
+	steps, workers := form.migration, ""
+	for _, p := range r.Others {
+		keys := slices.Concat([]string{"name: " + form.quote(name+"-"+p.Name)}, form.command(p.Script, p.Args), common,
+			[]string{"total: 1", production})
+		if p.IsStep() {
+			steps = fmt.Sprintf(form.otherApp, strings.Join(append(keys, "autorestart: false"), ", "))
+		} else {
+			workers += fmt.Sprintf(form.otherApp, strings.Join(keys, ", "))
+		}
+	}
+	return file, fmt.Sprintf(form.text, steps, name, form.writeKeys(slices.Concat(form.listKeys(r), common)), workers), unknown
 }
 
-const exampleScript = `// Deploy it: meshnode deploy. Only check it: meshnode validate. PM2's keys work too.
+// fileForm is how an app file is written in one language.
+type fileForm struct {
+	text, migration, otherApp string
+	key, comment              string
+	quote                     func(string) string
+}
+
+func (f fileForm) command(script string, args []string) []string {
+	keys, words := []string{"script: " + f.quote(script)}, make([]string, len(args))
+	for i, arg := range args {
+		words[i] = f.quote(arg)
+	}
+	if len(args) > 0 {
+		keys = append(keys, "args: ["+strings.Join(words, ", ")+"]")
+	}
+	return keys
+}
+
+// listKeys returns the keys of the main app. Each may have a remark behind a tab.
+func (f fileForm) listKeys(r kinds.Recipe) (keys []string) {
+	switch {
+	case r.Root != "":
+		return []string{"root: " + f.quote(r.Root), "spa: " + strconv.FormatBool(r.SPA) + "\tpaths without a file get index.html"}
+	case r.Script == "":
+		keys = []string{f.comment + " script: ''\tfill in what to run"}
+	default:
+		keys = f.command(r.Script, r.Args)
+	}
+	if r.Build != "" {
+		keys = append(keys, "build: "+f.quote(r.Build))
+	}
+	if r.HasOwnPorts {
+		keys = append(keys, "mode: "+f.quote(string(spec.ModePort)))
+	}
+	if r.NeedsPort {
+		keys = append(keys, "port: "+project.DefaultPort+"\tthe program must listen on the port in PORT; with hosts, remove this")
+	}
+	return append(keys, "instances: "+f.quote("max")+"\tworkers on each server: a number, or max for one per core")
+}
+
+func (f fileForm) writeKeys(keys []string) (text string) {
+	for _, key := range keys {
+		key, remark, has := strings.Cut(key, "\t")
+		if text += fmt.Sprintf(f.key, key); has {
+			text += " " + f.comment + " " + remark
+		}
+		text += "\n"
+	}
+	return text
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z.][\w./-]*[A-Za-z]$`)
+
+var scriptForm = fileForm{key: "      %s,", comment: "//", otherApp: "    { %s },\n",
+	quote: func(s string) string { return "'" + strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(s) + "'" },
+	migration: `    // A migration runs once in each deploy, before the apps below it:
+    // { name: 'migrate', script: 'migrate.js', total: 1, autorestart: false, secret_env: ['DATABASE_URL'] },
+`, text: `// Deploy it: meshnode deploy. Only check it: meshnode validate. PM2's keys work too.
 module.exports = {
   apps: [
-    // A migration runs once in each deploy, before the apps below it:
-    // { name: 'migrate', script: 'migrate.js', total: 1, autorestart: false, secret_env: ['DATABASE_URL'] },
-    {
+%s    {
       name: '%s',
-      script: '%s',
-      instances: 'max', // workers on each server: a number, or max for one per core
-      env: { NODE_ENV: 'production' },
+%s      env: { NODE_ENV: 'production' },
       // hosts: ['app.example.com'], // served on ports 80 and 443, with a certificate
       // own_port: false, // with hosts: closes the port that the script listens on
       // secret_env: ['DATABASE_URL'], // taken from your shell, and stored encrypted
       // shared_paths: ['uploads'], // outlast releases; each server has its own copy
-      // build: 'npm run build', // runs before the upload
       // health: { path: '/healthz' },
       // max_memory_restart: '500M',
     },
-  ],
+%s  ],
 };
-`
+`}
 
-const exampleYAML = `# Deploy it: meshnode deploy. Only check it: meshnode validate.
-apps:
-  # A migration runs once in each deploy, before the apps below it:
+var yamlForm = fileForm{key: "    %s", comment: "#", otherApp: "  - { %s }\n",
+	quote: func(s string) string {
+		if plainWord.MatchString(s) && !slices.Contains([]string{"true", "false", "null"}, s) {
+			return s
+		}
+		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
+	},
+	migration: `  # A migration runs once in each deploy, before the apps below it:
   # - { name: migrate, script: migrate.js, total: 1, autorestart: false, secret_env: [DATABASE_URL] }
-  - name: '%s'
-    script: %s
-    instances: max # workers on each server: a number, or max for one per core
-    env: { NODE_ENV: production }
+`, text: `# Deploy it: meshnode deploy. Only check it: meshnode validate.
+apps:
+%s  - name: '%s'
+%s    env: { NODE_ENV: production }
     # hosts: [app.example.com] # served on ports 80 and 443, with a certificate
     # own_port: false # with hosts: closes the port that the script listens on
     # secret_env: [DATABASE_URL] # taken from your shell, and stored encrypted
     # shared_paths: [uploads] # outlast releases; each server has its own copy
-    # build: npm run build # runs before the upload
     # health: { path: /healthz }
     # max_memory_restart: 500M
-`
+%s`}

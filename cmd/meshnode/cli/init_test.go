@@ -15,12 +15,12 @@ func TestInitDoesNotOverrideAnAppFile(t *testing.T) {
 
 func TestInitKeepsTheArgumentsOfTheStartScript(t *testing.T) {
 	for start, want := range map[string]string{
-		"node server.js": "server.js", "node server.js --prod": "npm start", "node dist/main.js --port=3000": "npm start",
-		"next start": "npm start", "node cli.js start": "npm start",
+		"node server.js": "server.js", "node server.js --prod": "server.js\n    args: ['--prod']",
+		"tsx a.ts": "tsx\n    args: [a.ts]", "node a.js && node b.js": "npm\n    args: [start]",
 	} {
 		term := offline(t)
 		withFile(t, term, "package.json", `{"scripts": {"start": "`+start+`"}}`)
-		if _, text := makeAppFile(term.dir, true); !strings.Contains(text, "\n    script: "+want+"\n") {
+		if _, text, _ := makeAppFile(term.dir, true); !strings.Contains(text, "\n    script: "+want+"\n") {
 			t.Errorf("%s: want the script %s in:\n%s", start, want, text)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
@@ -40,6 +42,12 @@ func (f *deployFlags) find(ctx context.Context, c *console, client *api.Client, 
 	if word == "" && in.after == nil {
 		word = at.usualFile()
 	}
+	if word == "" && in.after == nil && f.app.Root() == "" {
+		if at.dir, err = f.findWorkspaceApp(ctx, c, client, p.Root); err != nil {
+			return p, err
+		}
+		p.Root = at.dir
+	}
 	switch {
 	case word != "" && isFile(word):
 		p.File = word
@@ -54,6 +62,10 @@ func (f *deployFlags) find(ctx context.Context, c *console, client *api.Client, 
 		return p, err
 	}
 	p.Data = f.id.cluster.Data
+	f.addDefaultVariables(c, &p)
+	if err := f.checkCurrent(ctx, c, &p); err != nil {
+		return p, err
+	}
 	p.IncludeWorkspace()
 	return p, cmp.Or(checkRoot(c, p.Root), p.Check())
 }
@@ -74,9 +86,17 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 	if p.Apps, unread, err = f.loadAsProject(ctx, c, client, read); unread != nil {
 		build := f.buildOf(ctx, c, client, p.File)
 		f.server.unbuilt = true
+		f.file.cluster.Unbuilt = true // for the variables of the build
+		quiet := *c
+		quiet.errs = io.Discard
+		if p.File != "-" {
+			p.Apps, _ = f.load(ctx, &quiet, client, read)
+		}
+		missing := p.FindMissing()
+		f.file.cluster.Unbuilt = build == "" && missing != "" && project.IsBuilt(ctx, p.Root, missing, c.environ)
 		if err := f.buildUnlessOnServer(ctx, c, client, p, build); err != nil { // the scripts may come of it
 			return err
-		} else if build == "" && !p.OnServer {
+		} else if build == "" && !f.file.cluster.Unbuilt {
 			return f.suggestBuild(p, unread)
 		}
 		p.Apps, unread, err = f.loadAsProject(ctx, c, client, read)
@@ -164,13 +184,32 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 		f.server.recall(old, from.BuildOn)
 	}
 	f.server.unbuilt = m.Scripts["build"] != ""
-	if err := f.buildUnlessOnServer(ctx, c, client, p, f.buildOr(old.Bundle.Build)); err != nil {
+	var recipe kinds.Recipe
+	byTable := word == "" && in.after == nil && !f.app.Connects() && (!known || from.Kind != "")
+	if byTable {
+		if recipe, _ = kinds.Detect(c.dir, true); recipe.Build != "" && f.build == nil && old.Bundle.Build == "" {
+			f.build = &recipe.Build
+		}
+	}
+	if err := f.buildForScript(ctx, c, client, p, old); err != nil {
 		return err
 	}
-	if word == "" && in.after == nil {
+	if byTable {
+		if recipe, err = f.chooseRecipe(c, p, old); err != nil {
+			return err
+		}
+		word, in.after = recipe.Script, append([]string{}, recipe.Args...)
+		if old.Serves() && word != "" {
+			old.Mode, old.Web.Root, old.Workers = spec.ModeAuto, "", 0
+		}
+	} else if word == "" && in.after == nil {
 		if word, in.after, err = f.started(c, p, m, old, from.Start); err != nil {
 			return err
 		}
+	}
+	if word != "" && !strings.Contains(word, " ") && f.build == nil && project.IsBuilt(ctx, c.dir, c.path(word), c.environ) ||
+		byTable && project.HasBuildScript(c.dir) {
+		f.app.Servers.Unbuilt = true // whether a build can make it is checked once all apps are known
 	}
 	flags := f.app
 	if known {
@@ -188,7 +227,13 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 		app.Process.Typed = old.Process.Typed
 	}
 	p.Apps = []spec.App{app}
-	return keepSecrets(ctx, client, app)
+	if err := f.addProcesses(ctx, c, client, p, recipe.Others); err != nil {
+		return err
+	}
+	for _, app := range p.Apps {
+		err = cmp.Or(err, keepSecrets(ctx, client, app))
+	}
+	return err
 }
 
 // former is the app whose options a deploy without a file keeps, with its paths on this machine. It has no name if there is none.
@@ -225,14 +270,22 @@ func (f *deployFlags) former(ctx context.Context, c *console, client *api.Client
 
 func isSameName(a, b spec.App) bool { return a.Name == b.Name }
 
-// started is the default script: what package.json starts, or what ran before, if that was something else. An empty script stands for that.
+// started is the default script of an app that the table of kinds has not made: what package.json starts, or what ran before, if that was something else. An empty script stands for that.
 func (f *deployFlags) started(c *console, p *project.Project, m project.Manifest, old spec.App, follows bool) (script string, args []string,
 	err error) {
-	script, args = m.Start(c.dir, p.OnServer)
+	script, args = m.Start(c.dir, p.OnServer || slices.Contains(old.Command, filepath.Join(c.dir, secondWord(m.Scripts["start"]))))
+	if script == "npm" && follows {
+		for _, warning := range kinds.WarnOfDevServer(m.Scripts["start"]) {
+			c.say("%s", warning)
+		}
+	}
+	if strings.Count(strings.TrimSpace(project.ReadText(c.dir, "Procfile")), "\n") > 0 {
+		c.say("%s was first deployed without its Procfile, and stays so; to run all its lines: meshnode init", old.Name)
+	}
 	if args == nil {
 		args = []string{}
 	}
-	goesOn := old.Name != "" && (project.RunsIn(old, p.Root) || p.OnServer)
+	goesOn := old.Name != "" && (project.RunsIn(old, p.Root) || p.OnServer || project.HasBuildScript(c.dir))
 	ran, starts := strings.Join(old.Command, " "), strings.Join(append([]string{path.Clean(script)}, args...), " ")
 	switch {
 	case script == "" && f.app.Root() != "" && (old.Name == "" || old.Serves()):
@@ -245,13 +298,7 @@ func (f *deployFlags) started(c *console, p *project.Project, m project.Manifest
 		return "", nil, nil
 	case script == "" && goesOn:
 		return "", nil, nil
-	case script == "" && regular(filepath.Join(c.dir, "index.html")):
-		if m.Scripts["build"] != "" {
-			if p.OnServer {
-				return "", nil, usagef("which folder does the build make? name it, like: meshnode deploy -root dist")
-			}
-			c.say("warning: this serves the whole folder, with its sources; for what the build makes, name it: -root dist")
-		}
+	case script == "" && regular(filepath.Join(c.dir, "index.html")) && m.Scripts["build"] == "":
 		return "", nil, f.app.Serve(c.dir, "", nil, nil)
 	case script == "":
 		return "", nil, usagef("what runs in %s? name its script, or write an app file: meshnode init", c.dir)
@@ -259,6 +306,8 @@ func (f *deployFlags) started(c *console, p *project.Project, m project.Manifest
 	p.Follows = true
 	return script, args, nil
 }
+
+func secondWord(line string) string { return append(strings.Fields(line), "", "-")[1] }
 
 // fromHere is the name of the app that was deployed from a folder, with the script if one is named, whatever it is called; without one it is the name that follows from the
 // folder.

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 
@@ -37,10 +38,64 @@ type serverBuild struct {
 	command string // of -build or the app file
 	// guarded says that the project has secrets, and that no server has built it yet. Its command may run tests against a database.
 	guarded bool
+	// outdated says that the folder's packages or output have decided.
+	outdated  bool
+	here      string   // the line that installs and builds on this machine, if the folder needs that
+	variables []string // for a build on this machine that runs before the apps are known
+	// What the release needs beside the project's files.
+	nodeRanges, tools, outputs []string
+	builder                    *api.Builder // nil = not asked yet
+}
+
+// describe asks the server about itself, once.
+func (b *serverBuild) describe(ctx context.Context, client *api.Client) (api.Builder, error) {
+	if b.builder == nil {
+		server, err := api.Ask(ctx, client, api.OpBuilder, api.None{})
+		if err != nil {
+			return server, err
+		}
+		b.builder = &server
+	}
+	return *b.builder, nil
+}
+
+// hasWork reports whether a server builds the project, or adds programs to it.
+func (b *serverBuild) hasWork(p *project.Project) bool {
+	return p.OnServer || len(b.nodeRanges)+len(b.tools) > 0
+}
+
+// findRuntimes notes the Node.js and the tools that the server has to add. local is the version that has installed this machine's packages.
+func (b *serverBuild) findRuntimes(ctx context.Context, client *api.Client, p *project.Project, local string) {
+	b.nodeRanges, b.tools, b.outputs = nil, nil, nil
+	ranges, tools := p.ListNodeRanges(), p.ListTools()
+	if !p.OnServer && (len(ranges)+len(tools) == 0 || p.IsStatic() || !slices.ContainsFunc(p.Apps, project.UsesPackages)) {
+		return
+	}
+	server, err := b.describe(ctx, client)
+	if err != nil { // the build reports it, if there is one
+		return
+	}
+	if !project.Satisfies(server.NodeJS, ranges) {
+		if b.nodeRanges = ranges; !p.OnServer && project.Satisfies(local, ranges) { // native modules may be bound to it
+			major, _, _ := strings.Cut(strings.TrimPrefix(local, "v"), ".")
+			b.nodeRanges = append(ranges, major)
+		}
+	}
+	if server.Tools == nil {
+		if b.nodeRanges = nil; !project.Satisfies(server.NodeJS, ranges) {
+			p.Say("warning: the project asks for Node.js %s, and runs on the servers' %s; an upgraded server would fetch it", ranges[0],
+				server.NodeJS)
+		}
+		return
+	}
+	b.tools = slices.DeleteFunc(tools, func(name string) bool { return !p.OnServer && slices.Contains(server.Tools, name) })
+	for _, name := range p.ListNeeded() {
+		b.outputs = append(b.outputs, path.Join(".", strings.TrimPrefix(name, p.Root)))
+	}
 }
 
 func (b *serverBuild) declareFlags(fs *flag.FlagSet) {
-	fs.Func("build-on", "`place` where to install and build: server, here, or auto, which is a server if native modules need it",
+	fs.Func("build-on", "`place` where to install and build: server, here, or auto, which is a server unless the folder is ready",
 		func(word string) error {
 			b.place = cmp.Or(word, buildAuto)
 			return config.OneOf(b.place, []string{buildAuto, buildServer, buildHere})
@@ -86,11 +141,13 @@ var errUnfit = errors.New("the native modules do not fit the server")
 // checkModules returns errUnfit, and says why, if native modules of this machine do not run on the server.
 func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *project.Project, found []bundle.Native) error {
 	// A package may bring a helper for Windows along, and work without it.
-	found = slices.DeleteFunc(slices.Clone(found), func(n bundle.Native) bool { return slices.Equal(n.Platforms, []string{"windows"}) })
+	found = slices.DeleteFunc(slices.Clone(found), func(n bundle.Native) bool {
+		return n.Own || slices.Equal(n.Platforms, []string{"windows"})
+	})
 	if len(found) == 0 || !b.isAutomatic(p) {
 		return nil
 	}
-	server, err := api.Ask(ctx, client, api.OpBuilder, api.None{})
+	server, err := b.describe(ctx, client)
 	if api.IsUnknownRoute(err) { // it cannot build, and warns of the modules
 		return nil
 	} else if err != nil {
@@ -98,6 +155,13 @@ func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *p
 	}
 	if p.HasOwnNode() || p.NamesItsNode() {
 		server.NodeJS = ""
+	}
+	if ranges := p.ListNodeRanges(); server.Tools != nil && !project.Satisfies(server.NodeJS, ranges) { // the release gets another one
+		if server.NodeJS = ranges[0]; !slices.ContainsFunc(found, func(n bundle.Native) bool {
+			return n.Node != "" && !project.Satisfies(n.Node, ranges)
+		}) {
+			server.NodeJS = ""
+		}
 	}
 	if server.NoWorkers { // the workers' servers may differ from it
 		found = slices.DeleteFunc(found, func(n bundle.Native) bool {
@@ -119,40 +183,45 @@ func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *p
 	return errUnfit
 }
 
-// run has the server build the sources that the apps name, and puts the result in their place. It returns bundle.Result.Nodes.
+// run has the server build the sources that the apps name, and puts the result in their place.
 func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, apps []spec.App, have api.Apps) (
-	nodes []string, err error,
+	made api.BuildResult, err error,
 ) {
 	main := apps[slices.Index(spec.NamesOf(apps), project.MainApp(apps))]
 	main.Name = cmp.Or(have[main.Name].Name, main.Name) // a renamed app has its secrets under the former name
 	output := &lineCleaner{to: c.errs}
-	made, err := api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
-		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory}})
+	made, err = api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
+		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory,
+			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs}})
 	output.flush()
 	if api.CodeOf(err) == api.CodeFailed && len(b.plan.LeftOut) > 0 {
 		c.say("%s has kept these from the server: %s", bundle.IgnoreFile, strings.Join(b.plan.LeftOut[:min(len(b.plan.LeftOut), 10)], ", "))
 	}
 	switch {
 	case api.IsUnknownRoute(err):
-		return nil, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
+		return made, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
 			"the server runs an older version of meshnode, which cannot build")
 	case b.forced && api.CodeOf(err) == api.CodeFailed && strings.Contains(err.Error(), "npm is not installed"):
-		return nil, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
+		return made, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && ctx.Err() == nil:
-		return nil, fmt.Errorf("the build has not ended, so nothing was deployed: %w", err)
+		return made, fmt.Errorf("the build has not ended, so nothing was deployed: %w", err)
+	case err != nil && b.outdated && ctx.Err() == nil:
+		return made, fmt.Errorf("%w. To build on this machine: -build-on here", err)
 	case err != nil:
-		return nil, err
+		return made, err
 	}
 	for _, note := range made.Notes {
 		c.say("warning: %s", note)
 	}
-	c.say("built %s, %s", layout.Plural(made.Files, "file"), layout.HumanBytes(uint64(made.Bytes)))
+	if made.Name != main.Bundle.Name || len(b.plan.Installs)+len(b.plan.Builds) > 0 {
+		c.say("built %s, %s", layout.Plural(made.Files, "file"), layout.HumanBytes(uint64(made.Bytes)))
+	}
 	for i := range apps {
 		if to := &apps[i].Bundle; !to.IsZero() {
 			to.Name, to.Files, to.Bytes = made.Name, made.Files, made.Bytes
 		}
 	}
-	return made.Nodes, nil
+	return made, nil
 }
 
 // lineCleaner passes on lines from a server without what a terminal would obey.

@@ -71,9 +71,9 @@ func TestServerBuildReplacesTheSources(t *testing.T) {
 		{Name: "shop"}}}
 	req.Apps[1].Bundle.Name = "sources"
 	b := serverBuild{memory: 5, plan: project.ServerBuild{Installs: []string{"a"}, Builds: []string{"b"}, Ignore: []string{"c"}}}
-	nodes, err := b.run(t.Context(), term.console, pipedClient(t, build), req.Apps, nil)
-	if got := req.Apps[1].Bundle; err != nil || len(nodes) != 1 || got.Name != "made" || got.Files != 2 || got.Bytes != 2048 {
-		t.Errorf("got %+v, %v, %v", got, nodes, err)
+	made, err := b.run(t.Context(), term.console, pipedClient(t, build), req.Apps, nil)
+	if got := req.Apps[1].Bundle; err != nil || len(made.Nodes) != 1 || got.Name != "made" || got.Files != 2 || got.Bytes != 2048 {
+		t.Errorf("got %+v, %v, %v", got, made, err)
 	}
 	if !req.Apps[0].Bundle.IsZero() {
 		t.Error("an app without files got some")

@@ -42,6 +42,8 @@ func setVerb() verb {
 			"                    how long clients' connections are kept without a request",
 			"                    (default 75s). It must be longer than that of a load",
 			"                    balancer in front, such as 650s for Google Cloud's 600.",
+			"node_mirror=url     where servers get the Node.js that a project asks for",
+			"                    (default https://nodejs.org/dist); off for nowhere.",
 			"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
 			"                    finding begins and ends. It is kept encrypted.",
 			"target_load=60      the share of their cores, in percent, above which status",

@@ -13,7 +13,6 @@ import (
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/bundle"
-	"meshnode/node/host/tool"
 	"meshnode/store/spec"
 )
 
@@ -35,7 +34,9 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	if err != nil {
 		return made, err
 	}
-	up := &project.Uploader{Client: client, Codec: codec, DryRun: f.dryRun}
+	up := &project.Uploader{Client: client, Codec: codec, DryRun: f.dryRun, Progress: func(sent uint64) {
+		c.say("%s: %s uploaded so far", filepath.Base(p.Root), layout.HumanBytes(sent))
+	}}
 	result, err := f.sendFiles(ctx, c, up, p, made.Build)
 	if errors.Is(err, errUnfit) {
 		f.leaveToServer(p)
@@ -51,19 +52,23 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	c.say("%s: %s, %s; %s %s", filepath.Base(p.Root), layout.Plural(result.Files, "file"),
 		layout.HumanBytes(uint64(result.Bytes)),
 		layout.HumanBytes(up.Sent.Load()), map[bool]string{false: "uploaded", true: "to upload"}[f.dryRun])
-	p.Nodes = result.Nodes
+	p.Nodes, p.Loaders = result.Nodes, result.Loaders
 	made.Name, made.Files, made.Bytes = result.Name.String(), result.Files, result.Bytes
-	made.Revision = tool.Word(ctx, p.Root, c.environ, "git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")
+	made.Revision = readRevision(ctx, c, p)
 	return made, nil
 }
 
 // sendFiles sends the project as it is, or only its sources if a server builds.
 func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Uploader, p *project.Project,
-	build string) (_ bundle.Result, err error) {
-	from := bundle.Source{Start: p.Follows, BuildOn: f.server.remembered(), Secrets: p.Secrets, Keep: up.Keep, Missing: up.Missing}
+	build string) (bundle.Result, error) {
+	from := bundle.Source{Start: p.Follows, Kind: p.Kind, BuildOn: f.server.remembered(), Secrets: p.Secrets, Keep: up.Keep, Missing: up.Missing}
 	if p.OnServer {
-		if f.server.plan, err = p.PlanServerBuild(build); cmp.Or(err, checkRoot(c, p.Root)) != nil {
-			return bundle.Result{}, cmp.Or(err, checkRoot(c, p.Root))
+		if f.server.plan = p.PlanServerBuild(build); checkRoot(c, p.Root) != nil {
+			return bundle.Result{}, checkRoot(c, p.Root)
+		}
+		f.server.plan.Ignore = append(f.server.plan.Ignore, p.KeepOnlyServed(f.shared)...)
+		if len(f.server.plan.Installs) > 0 {
+			p.WarnOfLockFiles()
 		}
 		var ignored []string
 		if from.Ignore, ignored = p.ExcludeResults(ctx, f.server.plan, c.environ, f.shared); len(ignored) > 0 {
@@ -71,9 +76,10 @@ func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Upl
 				strings.Join(ignored[:min(len(ignored), 10)], ", "), ignored[0], bundle.IgnoreFile)
 		}
 	} else {
-		from.Node = localNodeVersion(ctx, c, p)
+		from.Node, from.Ignore = localNodeVersion(ctx, c, p), p.KeepOnlyServed(f.shared)
 		from.Accept = func(found []bundle.Native) error { return f.server.checkModules(ctx, up.Client, p, found) }
 	}
+	f.server.findRuntimes(ctx, up.Client, p, from.Node)
 	cache := cmp.Or(c.variable("XDG_CACHE_HOME"), filepath.Join(c.variable("HOME"), ".cache"))
 	from.Dir, from.From, from.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Within)), project.ChunkCache(cache, p.Root)
 	from.Progress = (&quarters{c: c, what: filepath.Base(p.Root)}).show

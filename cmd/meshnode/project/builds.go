@@ -10,17 +10,19 @@ import (
 	"strings"
 
 	"meshnode/node/config/appfile"
+	"meshnode/node/config/shellline"
 )
 
-func hasBuildScript(dir string) bool {
+// HasBuildScript reports whether the package.json in a folder can build it.
+func HasBuildScript(dir string) bool {
 	m, _ := ReadManifest(dir) // it need not be a project of Node.js
-	return m.Scripts["build"] != ""
+	return shellline.BuildScript(m.Scripts, regular(filepath.Join(dir, "Procfile"))) != ""
 }
 
 // findBuilds returns the folders whose script "build" runs, in their order. That of the project in own stands for those of its apps.
 func (p *Project) findBuilds(own string, locked []string) (dirs []string) {
 	wanted := []string{own}
-	if !hasBuildScript(own) {
+	if !HasBuildScript(own) {
 		wanted = slices.Concat(wanted, locked, p.findAppPackages(own))
 	}
 	for _, dir := range wanted {
@@ -32,7 +34,7 @@ func (p *Project) findBuilds(own string, locked []string) (dirs []string) {
 			builds = findNeededSiblings(p.Root, dir)
 		}
 		for _, build := range append(builds, dir) {
-			if hasBuildScript(build) && !slices.Contains(dirs, build) {
+			if HasBuildScript(build) && !slices.Contains(dirs, build) {
 				dirs = append(dirs, build)
 			}
 		}
@@ -46,7 +48,7 @@ func (p *Project) findAppPackages(own string) (dirs []string) {
 		for _, dir := range append([]string{app.Dir}, app.Command...) {
 			dir, _, _ = strings.Cut(dir, "/node_modules/")
 			for ; filepath.IsAbs(dir) && dir != own && appfile.Within(own, dir); dir = filepath.Dir(dir) {
-				if hasBuildScript(dir) && workspaceOf(dir) == p.Root {
+				if HasBuildScript(dir) && workspaceOf(dir) == p.Root {
 					dirs = append(dirs, dir)
 					break
 				}
@@ -59,12 +61,9 @@ func (p *Project) findAppPackages(own string) (dirs []string) {
 // findNeededSiblings returns the packages of a workspace that the one in dir needs, each after those that it needs.
 func findNeededSiblings(top, dir string) (dirs []string) {
 	byName := make(map[string]string)
-	for _, pattern := range []string{"*/*/*", "*/*", "*"} {
-		found, _ := fs.Glob(os.DirFS(top), pattern+"/package.json") // the pattern is valid
-		for _, file := range slices.DeleteFunc(found, func(file string) bool { return strings.Contains(file, "node_modules/") }) {
-			m, _ := ReadManifest(filepath.Join(top, path.Dir(file)))
-			byName[m.Name] = filepath.Join(top, path.Dir(file))
-		}
+	for _, folder := range ListPackages(top) {
+		m, _ := ReadManifest(folder)
+		byName[m.Name] = folder
 	}
 	seen := map[string]bool{dir: true}
 	var visit func(at string)
@@ -81,5 +80,18 @@ func findNeededSiblings(top, dir string) (dirs []string) {
 		}
 	}
 	visit(dir)
+	return dirs
+}
+
+// ListPackages returns the folders of a workspace that have a package.json, the deepest first.
+func ListPackages(top string) (dirs []string) {
+	for _, pattern := range []string{"*/*/*", "*/*", "*"} {
+		found, _ := fs.Glob(os.DirFS(top), pattern+"/package.json") // the pattern is valid
+		for _, file := range found {
+			if !strings.Contains(file, "node_modules/") && !strings.Contains("/"+file, "/.") {
+				dirs = append(dirs, filepath.Join(top, path.Dir(file)))
+			}
+		}
+	}
 	return dirs
 }

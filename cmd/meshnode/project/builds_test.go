@@ -36,8 +36,8 @@ func TestAppFileAtTheTopBuildsItsApps(t *testing.T) {
 	top := newWorkspace(t)
 	p := Project{Root: top, Say: t.Logf, Apps: []spec.App{{Dir: filepath.Join(top, "apps/api"), Command: []string{"node", "dist/main.js"}},
 		{Dir: top, Command: []string{"node", filepath.Join(top, "apps/bot/dist/main.js")}}}}
-	if plan, err := p.PlanServerBuild(""); err != nil || !slices.Equal(plan.Builds, []string{"packages/text", "apps/api", "apps/bot"}) {
-		t.Errorf("it builds %q, %v", plan.Builds, err)
+	if plan := p.PlanServerBuild(""); !slices.Equal(plan.Builds, []string{"packages/text", "apps/api", "apps/bot"}) {
+		t.Errorf("it builds %q", plan.Builds)
 	}
 }
 
@@ -47,10 +47,7 @@ func TestResultsOfSiblingsStayBehind(t *testing.T) {
 		t.Skipf("needs git: %v %s", err, out)
 	}
 	p := Project{Root: filepath.Join(top, "apps/api"), Say: t.Logf}
-	plan, err := p.PlanServerBuild("make")
-	if err != nil {
-		t.Fatal(err)
-	}
+	plan := p.PlanServerBuild("make")
 	_, left := p.ExcludeResults(t.Context(), plan, os.Environ(), nil)
 	if !slices.Equal(left, []string{"apps/api/dist", "packages/text/dist"}) {
 		t.Errorf("these stay behind: %q", left)

@@ -14,13 +14,24 @@ import (
 
 // Manifest is what a package.json says of how an app is run.
 type Manifest struct {
-	Name       string            `json:"name"`
-	Main       string            `json:"main"`
-	Type       any               `json:"type"`
-	Scripts    map[string]string `json:"scripts"`
-	Needs      map[string]string `json:"dependencies"`
-	ForBuild   map[string]string `json:"devDependencies"`
-	Workspaces json.RawMessage   `json:"workspaces"`
+	Name           string            `json:"name"`
+	Main           string            `json:"main"`
+	Type           any               `json:"type"`
+	Scripts        map[string]string `json:"scripts"`
+	Needs          map[string]string `json:"dependencies"`
+	ForBuild       map[string]string `json:"devDependencies"`
+	Workspaces     json.RawMessage   `json:"workspaces"`
+	PackageManager string            `json:"packageManager"`
+	// These have other forms in some projects.
+	Engines    any `json:"engines"`
+	DevEngines any `json:"devEngines"`
+}
+
+// Has reports whether the project depends on a package, also only for development.
+func (m Manifest) Has(name string) bool {
+	_, needed := m.Needs[name]
+	_, forBuild := m.ForBuild[name]
+	return needed || forBuild
 }
 
 // ReadManifest reads the package.json of a folder. errors.Is tells fs.ErrNotExist where there is none.
@@ -36,20 +47,6 @@ func ReadManifest(folder string) (m Manifest, err error) {
 	return m, err
 }
 
-// LacksModules reports whether the dependencies in the project's package.json are missing. An app that was bundled runs all the same.
-func (p Project) LacksModules() bool {
-	m, err := ReadManifest(p.Root)
-	if err != nil || len(m.Needs) == 0 || p.OnServer {
-		return false
-	}
-	for _, name := range []string{"node_modules", ".pnp.cjs"} {
-		if _, err := os.Lstat(filepath.Join(p.Root, name)); err == nil {
-			return false
-		}
-	}
-	return true
-}
-
 // Start is the script of an app, with its arguments: that of npm start, which is run without npm where it is a file for Node.js, and
 // nothing stands before or behind it. With unbuilt, that file may come of a build.
 func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string) {
@@ -61,11 +58,10 @@ func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string)
 	case m.Scripts["prestart"]+m.Scripts["poststart"] == "" && words[0] == "node" && len(words) > 1 &&
 		(has(words[1]) || unbuilt && isScript.MatchString(words[1])) && !strings.ContainsAny(line, `"'$&|;<>*`):
 		return words[1], words[2:]
-	// what next build makes with output: standalone
-	case !unbuilt && nextStart.MatchString(line) && has("server.js") && !exists(filepath.Join(dir, "node_modules/next/dist/bin")):
+	case !unbuilt && nextStart.MatchString(line) && m.IsStandalone(dir):
 		return "server.js", []string{}
 	case exists(filepath.Join(dir, plugAndPlay)):
-		return yarn(dir), []string{"start"}
+		return Yarn(dir), []string{"start"}
 	default:
 		return "npm", []string{"start"}
 	}
@@ -80,6 +76,12 @@ func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string)
 	return "", nil
 }
 
+// IsStandalone reports whether a folder is what next build makes with output: standalone. It has neither sources nor all packages.
+func (m Manifest) IsStandalone(dir string) bool {
+	return regular(filepath.Join(dir, "server.js")) && (exists(filepath.Join(dir, ".next/required-server-files.json")) ||
+		nextStart.MatchString(m.Scripts["start"])) && !exists(filepath.Join(dir, "node_modules/next/dist/bin"))
+}
+
 var isScript = regexp.MustCompile(`^[^-].*\.[cm]?js$`)
 
 // nextStart is the script of a Next.js app that listens on its usual port.
@@ -87,8 +89,8 @@ var nextStart = regexp.MustCompile(`^next start( (-p|--port)[ =]3000)?$`)
 
 var ownYarn = regexp.MustCompile(`(?m)^yarnPath:\s*"?([^"\s]+)`)
 
-// yarn is the program of that name, which many projects bring along.
-func yarn(dir string) string {
+// Yarn is the program of that name, which many projects bring along.
+func Yarn(dir string) string {
 	text, err := os.ReadFile(filepath.Join(dir, ".yarnrc.yml"))
 	if own := ownYarn.FindSubmatch(text); err == nil && own != nil && regular(filepath.Join(dir, string(own[1]))) {
 		return string(own[1])

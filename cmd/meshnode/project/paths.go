@@ -11,6 +11,7 @@ import (
 
 	"meshnode/node/bundle"
 	"meshnode/node/config/appfile"
+	"meshnode/node/config/plaintext"
 	"meshnode/store/spec"
 )
 
@@ -87,4 +88,15 @@ func Related(a, b string) bool { return appfile.Within(a, b) || appfile.Within(b
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// ReadText returns the text of the first of some files that a folder has; empty if it has none.
+func ReadText(dir string, names ...string) string {
+	for _, name := range names {
+		if name = filepath.Join(dir, name); regular(name) {
+			text, _ := os.ReadFile(name) // the tool that needs it reports that
+			return strings.ReplaceAll(string(plaintext.Of(text)), "\r\n", "\n")
+		}
+	}
+	return ""
 }

@@ -2,9 +2,11 @@ package project
 
 import (
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
@@ -19,8 +21,8 @@ const (
 // packageAt is where that file has a package.
 var packageAt = regexp.MustCompile(`"packageLocation": "((?:\.\./)+)([^"]+?)/[^/"]+\.zip`)
 
-// WithPackages has Node.js load what yarn has written for an app, in its folder or above it up to the project's, as yarn does. What a
-// former release had of it is dropped.
+// WithPackages has Node.js load those of p.Loaders that are in the folder of an app of a release, or above it, as yarn does. What a former
+// release had of them is dropped.
 func (p *Project) WithPackages(app spec.App) spec.App {
 	if len(app.Command) < 2 || filepath.Base(app.Command[0]) != "node" {
 		return app
@@ -33,16 +35,20 @@ func (p *Project) WithPackages(app spec.App) spec.App {
 		}
 		i++
 	}
-	for dir := app.Dir; appfile.Within(p.Root, dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, plugAndPlay)); err != nil {
+	for dir := app.Dir; spec.Within(dir, spec.InRelease); dir = path.Dir(dir) {
+		has := func(name string) bool {
+			return slices.Contains(p.Loaders, strings.TrimPrefix(dir+"/"+name, spec.InRelease+"/"))
+		}
+		if !has(plugAndPlay) {
 			continue
 		}
-		load := []string{"--require", filepath.Join(dir, plugAndPlay)}
-		if _, err := os.Stat(filepath.Join(dir, pnpLoader)); err == nil {
-			load = append(load, "--experimental-loader", filepath.Join(dir, pnpLoader))
+		load := []string{"--require", path.Join(dir, plugAndPlay)}
+		if has(pnpLoader) {
+			load = append(load, "--experimental-loader", path.Join(dir, pnpLoader))
 		}
-		app.Command = slices.Insert(app.Command, 1, load...)
-		p.warnOfCache(dir)
+		if app.Command = slices.Insert(app.Command, 1, load...); !p.OnServer {
+			p.warnOfCache(p.Root + strings.TrimPrefix(dir, spec.InRelease))
+		}
 		break
 	}
 	return app
@@ -59,4 +65,13 @@ func (p *Project) warnOfCache(dir string) {
 		p.Say("warning: yarn keeps the packages in %s, which is not deployed; have it keep them in the project: "+
 			"yarn config set enableGlobalCache false, then yarn install", cache)
 	}
+}
+
+var otherLinker = regexp.MustCompile(`(?m)^nodeLinker:\s*["']?(node-modules|pnpm)`)
+
+// UsesPlugAndPlay reports whether an install leaves the package in a folder without node_modules.
+func UsesPlugAndPlay(dir string) bool {
+	dir = (&Project{Root: dir}).InstallRoot()
+	return exists(filepath.Join(dir, plugAndPlay)) ||
+		strings.Contains(ReadText(dir, "yarn.lock"), "\n__metadata:") && !otherLinker.MatchString(ReadText(dir, ".yarnrc.yml"))
 }

@@ -19,12 +19,18 @@ type Project struct {
 	Data     spec.DataMap        // Data says where the cluster's written files are.
 	Built    bool                // Built: what makes the files was carried out.
 	OnServer bool                // OnServer: a server installs and builds, so what that makes need not be here.
+	// Unbuilt says that an install and a build are yet to run on this machine.
+	Unbuilt bool
 	// Follows: the app runs what package.json starts, also when that is something else one day.
 	Follows bool
 	// Secrets are the files in which Node.js found secret values when it evaluated the app file.
 	Secrets []string
 	// Nodes are the Node.js programs in the release: see bundle.Result.
 	Nodes []string
+	// Loaders are the files of Yarn's Plug'n'Play in the release.
+	Loaders []string
+	// Kind is the kind of project that has decided what runs; empty if the operator or an earlier deploy has.
+	Kind string
 	// Say prints a note for the operator.
 	Say func(format string, args ...any)
 }
@@ -50,7 +56,7 @@ func (p Project) Check() error {
 		case !filepath.IsLocal(inside):
 			return fmt.Errorf("%s runs in %s, which is not in the folder that is deployed, %s; deploy one that has both", app.Name, app.Dir,
 				p.Root)
-		case !exists(app.Dir) && !p.OnServer:
+		case !exists(app.Dir) && !p.OnServer && !p.Unbuilt:
 			return fmt.Errorf("there is no folder %s", app.Dir)
 		case strayed(scriptOf(app.Command), p.Root):
 			return fmt.Errorf("%s is not in the folder that is deployed, %s; go to the project's folder, and name it from there",

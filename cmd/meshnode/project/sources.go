@@ -3,7 +3,6 @@ package project
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -21,20 +20,23 @@ import (
 
 // ServerBuild says what a server does with a project's sources. Folders are relative to its Root.
 type ServerBuild struct {
-	Installs []string // folders with a lock file
+	Installs []string // folders whose packages are installed
 	Builds   []string // folders in which the build runs
 	Ignore   []string // lines of the ignore file that also apply to the result
 	LeftOut  []string // its other lines
 }
 
-func hasLockFile(dir string) bool {
-	return slices.ContainsFunc([]string{"package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock"},
-		func(name string) bool { return regular(filepath.Join(dir, name)) })
+// listLockFiles returns those of a folder, the one that counts first.
+func listLockFiles(dir string) []string {
+	return slices.DeleteFunc([]string{"pnpm-lock.yaml", "yarn.lock", "npm-shrinkwrap.json", "package-lock.json", "bun.lock", "bun.lockb"},
+		func(name string) bool { return !regular(filepath.Join(dir, name)) })
 }
+
+func hasLockFile(dir string) bool { return len(listLockFiles(dir)) > 0 }
 
 // InstallRoot is the folder that holds the project's packages: its own, or the top of its workspace.
 func (p *Project) InstallRoot() string {
-	if top := workspaceOf(p.Root); top != "" && !hasLockFile(p.Root) && hasLockFile(top) {
+	if top := workspaceOf(p.Root); top != "" && !hasLockFile(p.Root) && (hasLockFile(top) || !exists(filepath.Join(p.Root, "node_modules"))) {
 		return top
 	}
 	return p.Root
@@ -58,24 +60,54 @@ func (p *Project) FindLockFolders() (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// HasModules reports whether packages are installed on this machine.
-func (p *Project) HasModules() bool {
-	return slices.ContainsFunc(p.FindLockFolders(), func(dir string) bool {
-		return exists(filepath.Join(dir, "node_modules")) || exists(filepath.Join(dir, plugAndPlay))
-	})
+// FindInstallFolders is FindLockFolders, or without a lock file the folders whose package.json names packages.
+func (p *Project) FindInstallFolders() []string {
+	dirs := p.FindLockFolders()
+	if top := p.InstallRoot(); len(dirs) == 0 && IsWorkspace(top) {
+		return []string{top}
+	}
+	for _, dir := range p.listAppFolders() {
+		m, _ := ReadManifest(dir) // it need not be a project of Node.js
+		if len(m.Needs)+len(m.ForBuild) > 0 && !slices.ContainsFunc(dirs, func(locked string) bool { return appfile.Within(locked, dir) }) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// listAppFolders returns the project's own folder, and those of its apps.
+func (p *Project) listAppFolders() []string {
+	dirs := []string{filepath.Join(p.Root, p.Within)}
+	for _, app := range p.Apps {
+		if appfile.Within(p.Root, app.Dir) && !slices.Contains(dirs, app.Dir) {
+			dirs = append(dirs, app.Dir)
+		}
+	}
+	return dirs
+}
+
+// WarnOfLockFiles says where an install may bring other versions than the project was tested with.
+func (p *Project) WarnOfLockFiles() {
+	for _, dir := range p.FindInstallFolders() {
+		m, _ := ReadManifest(dir)
+		if locks := listLockFiles(dir); len(locks) == 0 {
+			p.Say("warning: %s has no lock file, so it gets the newest packages that package.json allows; make one with: npm install", dir)
+		} else if len(locks) > 1 && m.PackageManager == "" {
+			p.Say("warning: %s counts, and %s does not; remove one of them, or set packageManager in package.json", locks[0], locks[1])
+		}
+	}
 }
 
 // PlanServerBuild widens the project to the workspace that has its lock file, and says where to install and build. Without a command,
 // the script "build" of package.json runs.
-func (p *Project) PlanServerBuild(command string) (plan ServerBuild, err error) {
+func (p *Project) PlanServerBuild(command string) (plan ServerBuild) {
 	if top := p.InstallRoot(); top != p.Root {
-		p.Say("its lock file is at the top of its workspace: %s is deployed", top)
+		p.Say("its packages are installed at the top of its workspace: %s is deployed", top)
 		p.Within, p.Root = p.inner(), top
 	}
 	own, locked := filepath.Join(p.Root, p.Within), p.FindLockFolders()
-	m, _ := ReadManifest(own) // it need not be a project of Node.js
-	if len(locked) == 0 && len(m.Needs)+len(m.ForBuild) > 0 && command == "" {
-		return plan, fmt.Errorf("a server installs by the lock file, and %s has none; make one with: npm install --package-lock-only", own)
+	if command == "" { // a command may install by itself
+		locked = p.FindInstallFolders()
 	}
 	builds := []string{own}
 	if command == "" {
@@ -89,7 +121,7 @@ func (p *Project) PlanServerBuild(command string) (plan ServerBuild, err error) 
 			plan.LeftOut = append(plan.LeftOut, line)
 		}
 	}
-	return plan, nil
+	return plan
 }
 
 // kindOfFiles matches a line like *.map. Lines like dist or node_modules keep what was made here from the server, and must not keep what
@@ -177,11 +209,7 @@ func (p *Project) isNeeded(folder string, shared []string) bool {
 
 // listIgnoredFolders asks git for the folders that a rule of its own names, and that have no tracked file.
 func listIgnoredFolders(ctx context.Context, dir string, environ []string) (folders []string) {
-	git := func(input []byte, args ...string) []byte {
-		answer, _ := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{"git"}, args...), Dir: dir, Env: environ,
-			Input: bytes.NewReader(input), Time: time.Minute, Size: 8 << 20}) // without git or a repository, all is sent
-		return answer.Out
-	}
+	git := func(input []byte, args ...string) []byte { return askGit(ctx, dir, environ, input, args...) }
 	// The first also lists a folder that only happens to hold nothing but ignored files, such as config/.env.
 	found := git(git(nil, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"), "check-ignore", "-z", "--stdin")
 	for name := range strings.SplitSeq(string(found), "\x00") {
@@ -192,4 +220,11 @@ func listIgnoredFolders(ctx context.Context, dir string, environ []string) (fold
 		}
 	}
 	return folders
+}
+
+// askGit returns nothing without git or a repository.
+func askGit(ctx context.Context, dir string, environ []string, input []byte, args ...string) []byte {
+	answer, _ := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{"git"}, args...), Dir: dir, Env: environ,
+		Input: bytes.NewReader(input), Time: time.Minute, Size: 8 << 20})
+	return answer.Out
 }

@@ -13,9 +13,9 @@ func TestIgnoreLinesOfAServerBuild(t *testing.T) {
 	fill(t, top, map[string]string{"pnpm-workspace.yaml": "", "pnpm-lock.yaml": "", bundle.IgnoreFile: "# note\n\n*.log\ndocs\n",
 		"web/" + bundle.IgnoreFile: "*.map\n!data/\n/a/b\n"})
 	p := Project{Root: top + "/web", Say: func(string, ...any) {}}
-	plan, err := p.PlanServerBuild("make")
-	if got, want := fmt.Sprint(plan), "{[.] [web] [*.log /web/**/*.map !/web/**/data/] [docs /web/a/b]}"; got != want || err != nil {
-		t.Errorf("got %s, %v, want %s", got, err, want)
+	plan := p.PlanServerBuild("make")
+	if got, want := fmt.Sprint(plan), "{[.] [web] [*.log /web/**/*.map !/web/**/data/] [docs /web/a/b]}"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 	for folder, want := range map[string]bool{"web/data": true, "web/up": true, "web/up/in/x": true, "up": false, "docs": false} {
 		if got := p.isNeeded(folder, []string{"up/in"}); got != want {
@@ -28,12 +28,12 @@ func TestIgnoreLinesOfAServerBuild(t *testing.T) {
 	}
 }
 
-func TestServerBuildNeedsALockFile(t *testing.T) {
+func TestServerInstallsWithoutALockFile(t *testing.T) {
 	p := Project{Root: t.TempDir()}
 	fill(t, p.Root, map[string]string{"package.json": `{"devDependencies":{"a":"1"}}`})
-	for command, refused := range map[string]bool{"": true, "make": false} {
-		if _, err := p.PlanServerBuild(command); (err != nil) != refused {
-			t.Errorf("with the command %q: got %v", command, err)
+	for command, installs := range map[string]int{"": 1, "make": 0} {
+		if plan := p.PlanServerBuild(command); len(plan.Installs) != installs {
+			t.Errorf("with the command %q: got %v", command, plan)
 		}
 	}
 }

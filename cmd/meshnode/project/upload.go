@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,39 @@ type Uploader struct {
 	Codec  *bundle.Codec
 	DryRun bool          // it only counts
 	Sent   atomic.Uint64 // bytes
+	// Progress is told how much was sent, when an upload takes long.
+	Progress func(sent uint64)
+
+	once     sync.Once
+	sending  chan struct{} // holds one for each request that is under way
+	reported atomic.Int64  // when, in nanoseconds of Unix time
+}
+
+// Limits of an upload. On a slow line, more or larger requests would only wait for each other, and show no progress.
+const (
+	maxSending     = 4
+	maxBody        = 1 << 20
+	reportInterval = 5 * time.Second
+)
+
+// send brings packed chunks to the node.
+func (u *Uploader) send(ctx context.Context, body []byte) error {
+	u.once.Do(func() {
+		u.sending = make(chan struct{}, maxSending)
+		u.reported.Store(time.Now().UnixNano())
+	})
+	if !u.DryRun {
+		u.sending <- struct{}{} // the others end with ctx
+		defer func() { <-u.sending }()
+		if _, err := api.Ask(ctx, u.Client, api.OpKeepChunks, api.Blob(body)); err != nil {
+			return err
+		}
+	}
+	sent, last, now := u.Sent.Add(uint64(len(body))), u.reported.Load(), time.Now().UnixNano()
+	if u.Progress != nil && !u.DryRun && time.Duration(now-last) >= reportInterval && u.reported.CompareAndSwap(last, now) {
+		u.Progress(sent)
+	}
+	return nil
 }
 
 // Missing asks which chunks the node lacks.
@@ -76,11 +110,7 @@ func (u *Uploader) Keep(ctx context.Context, chunks []bundle.Chunk) error {
 		if len(body) == 0 {
 			return nil
 		}
-		var err error
-		if !u.DryRun {
-			_, err = api.Ask(ctx, u.Client, api.OpKeepChunks, api.Blob(body))
-		}
-		u.Sent.Add(uint64(len(body)))
+		err := u.send(ctx, body)
 		body = nil
 		return err
 	}
@@ -90,7 +120,7 @@ func (u *Uploader) Keep(ctx context.Context, chunks []bundle.Chunk) error {
 		}
 		delete(missing, names[i]) // it may be there twice
 		packed := u.Codec.Pack(chunk)
-		if len(body)+len(packed.Data)+64 > api.MaxBlob {
+		if len(body)+len(packed.Data) > maxBody {
 			if err := send(); err != nil {
 				return err
 			}

@@ -15,11 +15,17 @@ import (
 // workspaceOf is the top folder of the workspace that a folder is in; "" where it is in none, or the top itself.
 func workspaceOf(dir string) string {
 	for top := filepath.Dir(dir); top != filepath.Dir(top); top = filepath.Dir(top) {
-		if m, err := ReadManifest(top); regular(filepath.Join(top, "pnpm-workspace.yaml")) || err == nil && len(m.Workspaces) > 0 {
+		if IsWorkspace(top) {
 			return top
 		}
 	}
 	return ""
+}
+
+// IsWorkspace reports whether a folder is the top of a workspace.
+func IsWorkspace(dir string) bool {
+	m, _ := ReadManifest(dir)
+	return len(m.Workspaces) > 0 || regular(filepath.Join(dir, "pnpm-workspace.yaml"))
 }
 
 // inner is the project's folder in its workspace; "" without one.

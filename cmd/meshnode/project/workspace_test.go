@@ -55,11 +55,11 @@ func TestLocalize(t *testing.T) {
 func TestPlugAndPlayIsLoadedOnce(t *testing.T) {
 	top, warnings := t.TempDir(), 0
 	fill(t, top, map[string]string{plugAndPlay: `"packageLocation": "../cache/a.zip`, pnpLoader: ""})
-	p := Project{Root: top, Say: func(string, ...any) { warnings++ }}
-	app := p.WithPackages(spec.App{Dir: top + "/api",
+	p := Project{Root: top, Loaders: []string{plugAndPlay, pnpLoader}, Say: func(string, ...any) { warnings++ }}
+	app := p.WithPackages(spec.App{Dir: spec.InRelease + "/api",
 		Command: strings.Fields("node --require /old/.pnp.cjs --experimental-loader /old/.pnp.loader.mjs --require r.js a.js")})
 	const want = "node --require /.pnp.cjs --experimental-loader /.pnp.loader.mjs --require r.js a.js"
-	if got := strings.ReplaceAll(strings.Join(app.Command, " "), top, ""); got != want || warnings != 1 {
+	if got := strings.ReplaceAll(strings.Join(app.Command, " "), spec.InRelease, ""); got != want || warnings != 1 {
 		t.Errorf("got %s and %d warnings, want %s and 1", got, warnings, want)
 	}
 }

@@ -98,6 +98,14 @@ func (f *Flags) Serve(folder, port string, env, secret map[string]string) error 
 	return nil
 }
 
+// Assume sets a flag as if it had been typed, unless it was.
+func (f *Flags) Assume(name, word string) error {
+	if f.Says(name) {
+		return nil
+	}
+	return f.set.Lookup(name).Value.Set(word)
+}
+
 // Watch has -watch look at a folder, in place of the workers' own. ok is false without that flag.
 func (f *Flags) Watch(folder string) (ok bool) {
 	if f.watching {

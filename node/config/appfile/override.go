@@ -79,6 +79,13 @@ func (f *Flags) Override(app spec.App, environ []string, besideFile bool) (spec.
 	return out.overridden(marks)
 }
 
+// Variables returns an app with the plain variables that the flags set or remove.
+func (f *Flags) Variables(app spec.App, environ []string) (spec.App, error) {
+	c := choices{app: app.Clone(), environ: environ}
+	err := c.variables(slices.DeleteFunc(slices.Clone(f.env), isProfile), nil)
+	return c.app, err
+}
+
 // overridden is the app of flags that were laid over one.
 func (f *Flags) overridden(marks map[string]bool) (_ spec.App, err error) {
 	if err := f.variables(f.env, f.secretEnv); err != nil {

@@ -65,6 +65,9 @@ func (p programs) Find(what string) (program, error) {
 	if p.Elsewhere && p.theirs(what) {
 		return p.unseen(what)
 	}
+	if _, err := p.lookPath(what); err != nil && p.comesWithRelease(what) {
+		return program{Command: append([]string{what}, p.InterpreterArgs...), Name: what, Script: what}, nil
+	}
 	if !strings.Contains(what, "/") {
 		if path, err := p.lookPath(what); err == nil {
 			command, err := p.installed(path)
@@ -78,6 +81,11 @@ func (p programs) Find(what string) (program, error) {
 		return p.shell(line), nil
 	}
 	return program{}, p.missing(what)
+}
+
+// comesWithRelease reports whether a program need not be installed here, because the servers or a release have it.
+func (p programs) comesWithRelease(name string) bool {
+	return p.Elsewhere && !strings.Contains(name, "/") && (name == "node" || isLauncher(name) || name == "bun" || name == "deno")
 }
 
 // installed is the command for a program of PATH. Many are scripts, such as npm, and the interpreter that is named runs them with its own
@@ -109,7 +117,7 @@ func (p programs) shell(line string) program {
 	if !strings.ContainsAny(line, "|&;<>()$`*?[]#~=%{}!\n\\") {
 		if words, err := split(line); err == nil {
 			name := filepath.Base(words[0])
-			if _, err := p.lookPath(words[0]); err == nil {
+			if _, err := p.lookPath(words[0]); err == nil || p.comesWithRelease(words[0]) {
 				return program{Command: words, Name: name}
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/nodeipc"
+	"meshnode/store/spec"
 )
 
 const (
@@ -37,18 +39,23 @@ func (d *Doctor) needs() needs {
 		if app.Stopped || d.o.Given(app) == 0 {
 			continue
 		}
+		inRelease, deployed := strings.CutPrefix(app.Dir, spec.InRelease)
 		app, here := d.o.Prepared(app)
 		if !here {
 			out.checks = append(out.checks, finding("paths", node, fmt.Sprintf("the files of %s have not arrived on %s", name, node), "see: meshnode describe "+api.Word(name)))
 			continue
 		}
-		path, err := supervisor.Find(app.Dir, app.Command)
+		var tools []string
+		if deployed {
+			tools = supervisor.FindToolFolders(strings.TrimSuffix(app.Dir, inRelease), app.Dir)
+		}
+		path, err := supervisor.Find(app.Dir, app.Command, tools...)
 		if err != nil {
 			out.checks = append(out.checks, absent(name, node, err))
 			continue
 		}
 		out.checks = append(out.checks, well("paths", node, fmt.Sprintf("the files of %s are on %s", name, node)))
-		if nodeipc.IsNode(path) {
+		if nodeipc.IsNode(path) && !slices.Contains(tools, filepath.Dir(path)) { // the node must not run a project's program
 			out.programs[path] = name
 		}
 		if l := app.Process.Limits; l.Memory > 0 || l.CPU > 0 || l.Tasks > 0 {

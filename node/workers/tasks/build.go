@@ -19,10 +19,13 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/bundle"
+	"meshnode/node/config/shellline"
 	"meshnode/node/host/procfs"
 	"meshnode/node/host/rights"
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
+	"meshnode/node/workers"
+	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"
 )
 
@@ -30,7 +33,11 @@ import (
 const buildTime = time.Hour
 
 func (r *Runner) describeBuilder(ctx context.Context, _ api.Request, _ api.None) (api.Builder, error) {
-	return api.Builder{Node: r.o.Cluster.Node, Platform: runtime.GOOS + "/" + runtime.GOARCH, NoWorkers: r.o.NoWorkers,
+	tools := slices.DeleteFunc(api.BuildTools(), func(name string) bool {
+		_, err := findProgram(name, "/", supervisor.Foreign())
+		return err != nil
+	})
+	return api.Builder{Tools: tools, Node: r.o.Cluster.Node, Platform: runtime.GOOS + "/" + runtime.GOARCH, NoWorkers: r.o.NoWorkers,
 		NodeJS: tool.Word(ctx, "", supervisor.Foreign(), "node", "--version")}, nil
 }
 
@@ -42,6 +49,8 @@ type build struct {
 	env     []string
 	user    *rights.User
 	stdio   api.Stdio
+	node    nodejs.Archive // zero = the server's Node.js is used
+	notes   []string
 }
 
 func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
@@ -49,7 +58,7 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 	if err = errors.Join(err, spec.ValidateName(in.App.Bundle.Project)); err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "", "the build names no project with its sources: %v", err)
 	}
-	for _, dir := range slices.Concat(in.Installs, in.Builds) {
+	for _, dir := range slices.Concat(in.Installs, in.Builds, in.Outputs) {
 		if !filepath.IsLocal(dir) {
 			return nil, api.Errorf(api.CodeInvalid, "", "the folder %q is not in the project", dir)
 		}
@@ -133,6 +142,11 @@ func (b *build) awaitTurn(ctx context.Context) (done func(), err error) {
 func (b *build) say(format string, args ...any) { fmt.Fprintf(b.stdio.Out, format+"\n", args...) }
 
 func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, error) {
+	if b.chooseNode(ctx); len(b.request.Installs)+len(b.request.Builds)+len(b.request.Tools) == 0 && b.node.Version == "" &&
+		len(b.request.NodeRanges) > 0 {
+		from := b.request.App.Bundle
+		return api.BuildResult{Name: from.Name, Files: from.Files, Bytes: from.Bytes, Notes: b.notes}, nil
+	}
 	key := b.identify()
 	if last := readState(b.space.dir); last.Built == key && b.o.Workers.Files.HasBundle(last.Result.Name) {
 		b.say("sources and settings are those of the last build, so its result counts")
@@ -143,33 +157,57 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 	if err != nil {
 		return api.BuildResult{}, fmt.Errorf("unpack the sources: %w", err)
 	}
-	managers, err := b.installPackages(ctx)
-	if err != nil {
+	if err := b.makeFiles(ctx); err != nil {
 		return api.BuildResult{}, err
 	}
-	for _, dir := range b.request.Builds {
-		m := managers.nearest(dir)
-		if err := b.runStep(ctx, dir, m, cmp.Or(b.request.App.Bundle.Build, m.name+" run build")); err != nil {
-			return api.BuildResult{}, err
-		}
+	if len(b.request.Installs)+len(b.request.Builds) > 0 { // else the next deploy may send this machine's files again
+		root.BuildOn = cmp.Or(root.BuildOn, "auto")
 	}
 	made, err := b.o.Workers.Files.PackFolder(ctx, bundle.Source{Dir: b.space.project, From: root.From, Start: root.Start,
-		BuildOn: cmp.Or(root.BuildOn, "auto"), Ignore: b.request.Ignore, Screened: true, Cache: b.space.chunks,
+		Kind:    root.Kind,
+		BuildOn: root.BuildOn, Ignore: b.request.Ignore, Screened: true, Cache: b.space.chunks,
 		Node: b.boundNodeVersion(ctx)})
 	if err != nil {
 		return api.BuildResult{}, err
 	}
 	b.space.state.Built = key
-	b.space.state.Result = api.BuildResult{Name: made.Name.String(), Files: made.Files, Bytes: made.Bytes, Notes: made.Notes,
-		Nodes: made.Nodes}
+	b.space.state.Result = api.BuildResult{Name: made.Name.String(), Files: made.Files, Bytes: made.Bytes, Notes: append(b.notes, made.Notes...),
+		Nodes: made.Nodes, Loaders: made.Loaders}
 	return b.space.state.Result, b.space.saveState()
+}
+
+// makeFiles installs and builds in the unpacked sources.
+func (b *build) makeFiles(ctx context.Context) error {
+	if err := b.addNode(); err != nil {
+		return fmt.Errorf("unpack Node.js %s: %w", b.node.Version, err)
+	}
+	managers, err := b.installPackages(ctx)
+	if err == nil {
+		err = b.addTools(ctx, managers)
+	}
+	if err != nil {
+		return err
+	}
+	for _, dir := range b.request.Builds {
+		m, folder := managers.nearest(dir), filepath.Join(b.space.project, dir)
+		script := shellline.BuildScript(readManifest(folder).Scripts, exists(filepath.Join(folder, "Procfile")))
+		if err := b.runBuild(ctx, dir, m, cmp.Or(b.request.App.Bundle.Build, m.name+" run "+cmp.Or(script, "build"))); err != nil {
+			return err
+		}
+	}
+	for _, output := range b.request.Outputs {
+		if !exists(filepath.Join(b.space.project, output)) {
+			return fmt.Errorf("it has made no %s; name the script to run, or a static site's folder with -root", output)
+		}
+	}
+	return nil
 }
 
 // identify returns a hash of all that goes into a build. A repeated deploy must give the same release, or it would run migrations again.
 func (b *build) identify() string {
 	r := b.request
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", [][]string{{r.App.Bundle.Name, r.App.Bundle.Build, r.App.Process.User, r.App.Process.Group,
-		b.identifyNode()}, r.Installs, r.Builds, r.Ignore, slices.DeleteFunc(slices.Clone(b.env), isOfOneRun)}))
+		b.identifyNode()}, r.Tools, r.Outputs, b.notes, r.Installs, r.Builds, r.Ignore, slices.DeleteFunc(slices.Clone(b.env), isOfOneRun)}))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -203,9 +241,11 @@ func (b *build) runStep(ctx context.Context, dir string, m manager, line string)
 	defer cancel(nil)
 	dir = filepath.Join(b.space.project, dir)
 	p := process{dir: dir, user: b.user, mark: b.newMark(), extra: []*os.File{gate},
-		env: append(withProjectTools(m.addToPath(b.env), b.space.project, dir), "PWD="+dir),
+		env: slices.Concat(workers.ReleaseVariables(dir, b.request.App.Bundle.Revision),
+			shellline.KeepDevPackages(line, readManifest(dir).Scripts), withProjectTools(m.addToPath(b.env), b.space.project, dir),
+			[]string{"PWD=" + dir}),
 		// The shell waits at the gate until it has its limits, so that all its children inherit them.
-		command: []string{"/bin/sh", "-c", `read -r _ <&3 && exec /bin/sh -c "$0" 3<&- 2>&1`, clearNodeEnvOfInstalls(line)}}
+		command: []string{"/bin/sh", "-c", `read -r _ <&3 && exec /bin/sh -c "$0" 3<&- 2>&1`, shellline.ClearNodeEnvOfInstalls(line)}}
 	var exceeded error
 	p.started = func(pid int) {
 		if err := errors.Join(makeIdle(pid), b.o.Groups.ConfineBuild(pid, b.request.Memory)); err != nil {

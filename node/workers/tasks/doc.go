@@ -5,5 +5,5 @@
 // Errors: they are for the operator. The exit code of a command is its result; that of a build's step is an error.
 //
 // Read tasks.go, process.go and terminal.go (one process), exec.go, build.go, limits.go (what a build may take), workspace.go (where it
-// runs), then packages.go (npm, pnpm and yarn).
+// runs), packages.go (npm, pnpm, Yarn and Bun), then runtimes.go (what a release gets for its workers).
 package tasks

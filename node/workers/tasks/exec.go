@@ -137,7 +137,9 @@ func (r *Runner) prepareCommand(app spec.App, in api.ExecRequest) (p process, er
 	if p.env, err = supervisor.CommandEnviron(worker, r.o.Cluster.Node, defaults...); err != nil {
 		return p, err
 	}
-	p.env = withProjectTools(p.env, cmp.Or(r.o.Workers.Files.Files(app).Folder, p.dir), p.dir)
+	if app.Bundle.IsZero() {
+		p.env = withProjectTools(p.env, p.dir, p.dir)
+	}
 	for _, word := range in.Command {
 		p.command = append(p.command, string(word))
 	}

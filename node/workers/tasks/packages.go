@@ -17,9 +17,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
 	"meshnode/node/config/foldername"
 	"meshnode/node/config/plaintext"
+	"meshnode/node/config/shellline"
 	"meshnode/node/host/rights"
 )
 
@@ -32,7 +32,7 @@ func packageDefaults() []string {
 
 // manager is the package manager of one folder.
 type manager struct {
-	name    string // npm, pnpm or yarn
+	name    string // npm, pnpm, yarn or bun
 	release string // the package of npm that has it, with a version; empty = the server's
 	pinned  bool   // package.json asks for that version
 	install string // the line that installs by the lock file, with the packages for development
@@ -84,7 +84,7 @@ func readManifest(dir string) (m manifest) {
 }
 
 var (
-	pinnedManager = regexp.MustCompile(`^(npm|pnpm|yarn)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
+	pinnedManager = regexp.MustCompile(`^(npm|pnpm|yarn|bun)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
 	pnpmLockForm  = regexp.MustCompile(`(?m)^lockfileVersion: '?(\d+)`)
 )
 
@@ -96,11 +96,19 @@ func chooseManager(dir string) manager {
 	}
 	pnpmLock, yarnLock := readInput(filepath.Join(dir, "pnpm-lock.yaml")), readInput(filepath.Join(dir, "yarn.lock"))
 	hasNPM := exists(filepath.Join(dir, "package-lock.json")) || exists(filepath.Join(dir, "npm-shrinkwrap.json"))
-	switch {
+	hasBun := exists(filepath.Join(dir, "bun.lock")) || exists(filepath.Join(dir, "bun.lockb"))
+	switch noOther := pnpmLock == nil && yarnLock == nil && !hasNPM; {
+	case hasBun && (name == "bun" || noOther):
+		if name != "bun" {
+			version = ""
+		}
+		return manager{name: "bun", release: "bun@" + cmp.Or(version, "1"), pinned: name == "bun", install: "bun install --frozen-lockfile"}
+	case noOther:
+		return chooseWithoutLock(name, version)
 	case name == "npm" && hasNPM, pnpmLock == nil && yarnLock == nil:
 		return manager{name: "npm", install: "npm ci --include=dev --no-audit --no-fund"}
 	case pnpmLock != nil && (name != "yarn" || yarnLock == nil):
-		m := manager{name: "pnpm", pinned: name == "pnpm", install: "CI=true pnpm install --frozen-lockfile --prod=false"}
+		m := manager{name: "pnpm", pinned: name == "pnpm", install: "CI=true NODE_ENV= pnpm install --frozen-lockfile"}
 		if !m.pinned {
 			version = "10"
 			if form := pnpmLockForm.FindSubmatch(pnpmLock); form != nil {
@@ -110,12 +118,24 @@ func chooseManager(dir string) manager {
 		m.release = "pnpm@" + version
 		return m
 	}
-	m := manager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive"}
+	m := manager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive --ignore-engines"}
 	if !m.pinned {
 		version = ""
 	}
 	if m.release = "yarn@" + cmp.Or(version, "1"); bytes.Contains(yarnLock, []byte("\n__metadata:")) { // Yarn 2 and later
 		m.release, m.pinned, m.install = "@yarnpkg/cli-dist@"+cmp.Or(version, "4"), true, "yarn install --immutable"
+	}
+	return m
+}
+
+// chooseWithoutLock is for a folder that has only its package.json. name and version are those of packageManager, if it has that key.
+func chooseWithoutLock(name, version string) manager {
+	m := manager{name: name, release: name + "@" + version, pinned: true, install: "NODE_ENV= " + name + " install"}
+	switch {
+	case name == "" || name == "npm":
+		return manager{name: "npm", install: "npm install --include=dev --no-audit --no-fund --no-package-lock"}
+	case name == "yarn" && !strings.HasPrefix(version, "1."):
+		m.release, m.install = "@yarnpkg/cli-dist@"+version, "touch yarn.lock && yarn install --no-immutable"
 	}
 	return m
 }
@@ -128,7 +148,7 @@ func (b *build) installPackages(ctx context.Context) (managers, error) {
 		if all[dir] = m; err != nil {
 			return nil, err
 		}
-		if slices.Contains(b.request.Builds, dir) && installsOwnFolder(b.request.App.Bundle.Build) {
+		if slices.Contains(b.request.Builds, dir) && shellline.InstallsOwnFolder(b.request.App.Bundle.Build) {
 			continue
 		}
 		if err := b.installFolder(ctx, dir, m); err != nil {
@@ -140,21 +160,24 @@ func (b *build) installPackages(ctx context.Context) (managers, error) {
 
 // provideManager installs pnpm or yarn into the workspace, if the server lacks it or the project names its version.
 func (b *build) provideManager(ctx context.Context, m manager) (manager, error) {
-	if _, err := findProgram(m.name, "/", b.env); err == nil && !m.pinned {
+	if _, err := findProgram(m.name, "/", withProjectTools(b.env, b.space.project, b.space.project)); err == nil && !m.pinned {
 		return m, nil
 	}
-	if _, err := findProgram("npm", "/", b.env); err != nil {
+	if _, err := findProgram("npm", "/", withProjectTools(b.env, b.space.project, b.space.project)); err != nil {
 		return m, errors.New("npm is not installed there, or not in the node's PATH")
 	}
 	m.tools = filepath.Join(b.space.home, "tools", foldername.Of(m.release))
 	if exists(filepath.Join(m.tools, "node_modules", ".package-lock.json")) { // npm writes it last
 		return m, nil
 	}
-	return m, b.runStep(ctx, ".", manager{}, "npm install --no-audit --no-fund --prefix "+api.Word(m.tools)+" "+api.Word(m.release))
+	return m, b.runStep(ctx, ".", manager{}, installTool(m.tools, m.release))
 }
 
 // identifyNode returns a text that changes with the build's Node.js. The program is not run: the app's user may have chosen it.
 func (b *build) identifyNode() string {
+	if b.node.Version != "" {
+		return b.node.Version
+	}
 	program, _ := findProgram("node", "/", b.env)
 	info, err := os.Stat(program)
 	if err != nil {
@@ -215,7 +238,7 @@ func installScripts(m manifest) []string {
 // hashInstallInputs covers the files that decide what an install makes. reusable is false if any source may have a part in it.
 func hashInstallInputs(folder string, m manager) (sum string, reusable bool, err error) {
 	names := []string{manifestName, "package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "pnpm-workspace.yaml", ".pnpmfile.cjs",
-		"yarn.lock", ".npmrc", ".yarnrc", ".yarnrc.yml", "binding.gyp"}
+		"yarn.lock", "bun.lock", "bun.lockb", "bunfig.toml", ".npmrc", ".yarnrc", ".yarnrc.yml", "binding.gyp"}
 	files, err := listSourceFiles(folder)
 	hash, reusable := sha256.New(), true
 	for _, file := range files {

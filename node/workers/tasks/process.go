@@ -19,6 +19,7 @@ import (
 	"meshnode/node/host/procfs"
 	"meshnode/node/host/rights"
 	"meshnode/node/host/tool"
+	"meshnode/node/supervisor"
 )
 
 const (
@@ -142,8 +143,5 @@ func withPath(env []string, folder string) []string {
 
 // withProjectTools puts node_modules/.bin of dir, and of the folders above it up to top, in front of PATH, as npm run does.
 func withProjectTools(env []string, top, dir string) []string {
-	if parent := filepath.Dir(dir); strings.HasPrefix(dir, top+"/") {
-		env = withProjectTools(env, top, parent)
-	}
-	return withPath(env, filepath.Join(dir, "node_modules", ".bin"))
+	return withPath(env, strings.Join(supervisor.ListToolFolders(top, dir), ":"))
 }

@@ -176,7 +176,7 @@ func listSourceFiles(dir string) (files []string, err error) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && slices.Contains([]string{"node_modules", ".next", "unplugged"}, entry.Name()):
+		case entry.IsDir() && slices.Contains([]string{"node_modules", ".next", "unplugged", spec.ToolsFolder}, entry.Name()):
 			return fs.SkipDir
 		case entry.Type().IsRegular():
 			files = append(files, name)
@@ -191,6 +191,7 @@ func removeOldWorkspaces(dataFolder string, state *spec.Cluster, now time.Time) 
 	for _, app := range state.Apps.All() {
 		inUse[foldername.Of(app.Bundle.Project)] = true
 	}
+	inUse[nodeArchives] = true
 	entries, _ := os.ReadDir(filepath.Join(dataFolder, buildsFolder)) // it need not exist
 	for _, e := range entries {
 		info, gone := e.Info()

@@ -1,4 +1,4 @@
-package tasks
+package shellline
 
 import (
 	"regexp"
@@ -8,13 +8,13 @@ import (
 var (
 	// simpleCommand matches the commands of a shell line. Its group is what follows the shell's own words.
 	simpleCommand  = regexp.MustCompile(`\s*(?:(?:if|then|elif|else|while|until|do|!|\{)\s+)*([^;&|()\n]+)`)
-	installCommand = regexp.MustCompile(`\b(npm (ci|install|i)|pnpm (install|i)|yarn install)( +-\S+)*["' ]*$`)
+	installCommand = regexp.MustCompile(`\b(npm (ci|install|i)|pnpm (install|i)|(yarn|bun) install)( +-\S+)*["' ]*$`)
 	changesFolder  = regexp.MustCompile(`(^|["' ])(cd|pushd) `)
 	otherFolder    = regexp.MustCompile(` (--(prefix|cwd|dir|filter|workspace|global)\b|-[CFwg]\b)`)
 )
 
-// installsOwnFolder reports whether a build command installs the packages of the folder in which it begins.
-func installsOwnFolder(line string) bool {
+// InstallsOwnFolder reports whether a build command installs the packages of the folder in which it begins.
+func InstallsOwnFolder(line string) bool {
 	for _, command := range simpleCommand.FindAllStringSubmatch(line, -1) {
 		if changesFolder.MatchString(command[1]) {
 			return false
@@ -25,8 +25,8 @@ func installsOwnFolder(line string) bool {
 	return false
 }
 
-// clearNodeEnvOfInstalls keeps NODE_ENV=production from leaving out the packages for development. The rest of the line needs the variable.
-func clearNodeEnvOfInstalls(line string) string {
+// ClearNodeEnvOfInstalls keeps NODE_ENV=production from leaving out the packages for development. The rest of the line needs the variable.
+func ClearNodeEnvOfInstalls(line string) string {
 	var out strings.Builder
 	copied := 0
 	for _, at := range simpleCommand.FindAllStringSubmatchIndex(line, -1) {

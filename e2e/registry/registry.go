@@ -1,4 +1,4 @@
-package remote
+package registry
 
 import (
 	"io"
@@ -16,11 +16,11 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// startClusterWithRegistry starts servers whose only way out is a proxy to the registry that this machine's npm uses.
-func startClusterWithRegistry(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
+// StartCluster starts servers whose only way out is a proxy to the registry that this machine's npm uses.
+func StartCluster(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
 	t.Helper()
 	if !suite.Full() {
-		t.Skip("needs npm's registry: make test-remote")
+		t.Skip("needs npm's registry, which only a suite at full size uses")
 	}
 	out, err := exec.CommandContext(t.Context(), "npm", "config", "get", "registry").Output()
 	registry, invalid := url.Parse(strings.TrimSpace(string(out)))
@@ -28,16 +28,7 @@ func startClusterWithRegistry(t *testing.T, servers int) (*lab.Lab, []*lab.Node)
 		t.Fatalf("npm names the registry %q: %v", out, err)
 	}
 	l := lab.New(t, servers)
-	var listener net.Listener
-	if err := l.Inside(func() (err error) {
-		listener, err = net.Listen("tcp", net.JoinHostPort(traffic.ClientIP(l.Host(1)), "0"))
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	proxy := &http.Server{Handler: tunnelTo(registry.Hostname()), ReadHeaderTimeout: time.Minute}
-	go func() { _ = proxy.Serve(listener) }()
-	t.Cleanup(func() { proxy.Close() })
+	proxy := serve(t, l, tunnelTo(registry.Hostname()))
 	if _, err := os.Stat(systemCertificates); err == nil {
 		t.Setenv("NODE_EXTRA_CA_CERTS", systemCertificates)
 	}
@@ -47,13 +38,28 @@ func startClusterWithRegistry(t *testing.T, servers int) (*lab.Lab, []*lab.Node)
 	var nodes []*lab.Node
 	for i := range servers {
 		n := l.Host(i+1).Prepare("-join", l.Host(1).IP+":7946")
-		n.Env = []string{"HTTPS_PROXY=http://" + listener.Addr().String(), "YARN_HTTPS_PROXY=http://" + listener.Addr().String(),
-			"NEXT_TELEMETRY_DISABLED=1"}
+		n.Env = []string{"HTTPS_PROXY=" + proxy, "YARN_HTTPS_PROXY=" + proxy, "NEXT_TELEMETRY_DISABLED=1"}
 		n.Restart()
 		nodes = append(nodes, n)
 	}
 	nodes[0].Voters(30*time.Second, servers, 1)
 	return l, nodes
+}
+
+// serve returns the URL at which the lab's servers reach a handler.
+func serve(t *testing.T, l *lab.Lab, handler http.Handler) string {
+	t.Helper()
+	var listener net.Listener
+	if err := l.Inside(func() (err error) {
+		listener, err = new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(traffic.ClientIP(l.Host(1)), "0"))
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(func() { server.Close() })
+	return "http://" + listener.Addr().String()
 }
 
 const systemCertificates = "/etc/ssl/certs/ca-certificates.crt"

@@ -1,4 +1,4 @@
-package tasks
+package shellline
 
 import "testing"
 
@@ -9,7 +9,7 @@ func TestInstallInAnotherFolderDoesNotReplaceTheProjects(t *testing.T) {
 		"cd client && npm ci && npm run build":             false, "npm ci --prefix=client && make": false, "npm run build": false,
 		"pnpm install --filter=web && make": false, "npm i -g && make": false, "npm install left-pad": false,
 	} {
-		if got := installsOwnFolder(command); got != want {
+		if got := InstallsOwnFolder(command); got != want {
 			t.Errorf("%q: %v", command, got)
 		}
 	}
@@ -23,7 +23,7 @@ func TestOnlyInstallsLoseNodeEnv(t *testing.T) {
 		"if npm i; then make; fi":            "if NODE_ENV= npm i; then make; fi",
 		"npm run build":                      "npm run build",
 	} {
-		if got := clearNodeEnvOfInstalls(line); got != want {
+		if got := ClearNodeEnvOfInstalls(line); got != want {
 			t.Errorf("%q: %q", line, got)
 		}
 	}

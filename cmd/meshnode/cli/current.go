@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"meshnode/cmd/meshnode/project"
+	"meshnode/node/config/shellline"
+	"meshnode/store/spec"
+)
+
+// checkCurrent has the project installed and built, unless its packages and its output are those of its sources.
+func (f *deployFlags) checkCurrent(ctx context.Context, c *console, p *project.Project) error {
+	named := slices.ContainsFunc(p.Apps, func(app spec.App) bool { return f.buildOr(app.Bundle.Build) != "" })
+	if p.OnServer || p.Built || named || f.server.place == buildServer || !slices.ContainsFunc(p.Apps, project.UsesPackages) {
+		return nil
+	}
+	why, install := f.findOutdated(ctx, c, p)
+	switch {
+	case why == "" && p.FindMissing() != "" && !p.IsStatic():
+		return usagef("there is no file %s, and package.json has no script \"build\" that would make it", p.FindMissing())
+	case why == "":
+	case f.server.place == buildHere:
+		c.say("%s, so this machine builds", why)
+		if p.Unbuilt, f.server.here = true, p.InstallAndBuild(install); install {
+			p.WarnOfLockFiles()
+		}
+	default:
+		c.say("%s, so a server installs and builds", why)
+		f.server.outdated = true
+		f.leaveToServer(p)
+	}
+	return nil
+}
+
+// findOutdated says why a folder cannot be deployed as it is, and whether it needs an install before a build.
+func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.Project) (why string, install bool) {
+	if m, _ := project.ReadManifest(p.Root); m.IsStandalone(p.Root) && p.HasPackagesHere() {
+		return "", false
+	}
+	modules, absent := p.CheckModules()
+	install = modules != "" || !p.HasPackagesHere()
+	if !p.HasBuild() {
+		if p.IsStatic() && p.FindMissing() == "" {
+			return "", false
+		} else if missing := p.FindMissing(); install && strings.Contains(missing, "/node_modules/") {
+			modules = cmp.Or(modules, "there is no node_modules here")
+		}
+		return modules, install
+	}
+	stale, found := p.CheckOutput(ctx, c.environ)
+	// A project that has always been sent as it is may be bundled, or have an output that is not seen.
+	wasSent := f.server.place != buildAuto && slices.ContainsFunc(p.Apps, func(app spec.App) bool { return !p.Have[app.Name].Bundle.IsZero() })
+	switch missing := p.FindMissing(); {
+	case missing != "":
+		return cmp.Or(modules, "there is no "+strings.TrimPrefix(missing, p.Root+"/")+" here"), install
+	case stale != "":
+		return stale, install
+	case found && (p.IsStatic() || absent && wasSent):
+		return "", false
+	case !found && !wasSent:
+		return cmp.Or(modules, "nothing is built here"), install
+	}
+	return modules, install
+}
+
+var runsScript = regexp.MustCompile(`^(npm|pnpm|yarn|bun) run ([\w:-]+)$|^(yarn|pnpm) (build)$`)
+
+// lacksPackagesFor says why a command that only runs a script of package.json cannot work on this machine.
+func lacksPackagesFor(p *project.Project, command string) string {
+	found := runsScript.FindStringSubmatch(command)
+	m, _ := project.ReadManifest(p.Root)
+	if found == nil || shellline.InstallsOwnFolder(m.Scripts["pre"+found[2]+found[4]]+";"+m.Scripts[found[2]+found[4]]) {
+		return ""
+	}
+	if !p.HasPackagesHere() && len(m.Needs)+len(m.ForBuild) > 0 {
+		return "there is no node_modules here"
+	}
+	why, _ := p.CheckModules()
+	return why
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"meshnode/cmd/meshnode/kinds"
+	"meshnode/cmd/meshnode/project"
+	"meshnode/node/api"
+	"meshnode/node/config/appfile"
+	"meshnode/store/spec"
+)
+
+// findWorkspaceApp returns the folder of the app that a workspace stands for, unless its top was deployed before.
+func (f *deployFlags) findWorkspaceApp(ctx context.Context, c *console, client *api.Client, top string) (string, error) {
+	dir, err := kinds.FindApp(top)
+	if dir == top {
+		return top, nil
+	}
+	if status, failed := api.Ask(ctx, client, api.OpStatus, api.None{}); failed == nil {
+		if found, _ := project.DeployedFrom(ctx, client, appNames(status), project.Origin(top), ""); len(found) > 0 &&
+			project.Origin(top) != project.Origin(cmp.Or(dir, top+"/app")) {
+			return top, nil
+		}
+	}
+	if err != nil {
+		return top, &usageError{err: err}
+	}
+	c.say("the app of this workspace is %s; for another one, name its folder", strings.TrimPrefix(dir, top+"/"))
+	return dir, nil
+}
+
+// chooseRecipe asks the table of kinds what a folder runs, and sets the flags that follow from that. -root goes before a static site's.
+func (f *deployFlags) chooseRecipe(c *console, p *project.Project, old spec.App) (kinds.Recipe, error) {
+	r, err := kinds.Detect(c.dir, f.id.cluster.Recording)
+	switch {
+	case f.app.Root() != "" && r.Script == "":
+		if r.SPA || slices.Contains(old.Command, "-spa") {
+			return kinds.Recipe{}, errors.Join(f.app.Assume("spa", "true"), f.app.Serve(f.app.Root(), "", nil, nil))
+		}
+		return kinds.Recipe{}, f.app.Serve(f.app.Root(), "", nil, nil)
+	case err != nil:
+		return r, &usageError{err: err}
+	case r.Root != "":
+		if old.Serves() {
+			r.SPA = slices.Contains(old.Command, "-spa")
+		}
+		err = errors.Join(f.app.Assume("spa", strconv.FormatBool(r.SPA)), f.app.Serve(filepath.Join(c.dir, r.Root), "", nil, nil))
+	case r.NeedsPort && old.Name == "" && !f.app.Says("host") && !f.app.Says("path"):
+		err = f.app.Assume("port", project.DefaultPort)
+	}
+	if r.HasOwnPorts && old.Name == "" {
+		err = errors.Join(err, f.app.Assume("mode", string(spec.ModePort)))
+	}
+	if f.id.current { // an older server would not tell the next deploy
+		p.Kind, p.Follows = r.Kind, true
+	} else if m, _ := project.ReadManifest(c.dir); r.Script != "" {
+		script, _ := m.Start(c.dir, true)
+		p.Follows = script == r.Script
+	}
+	if old.Name == "" && r.IsFramework {
+		c.say("this is a project of %s: %s", r.Kind, cmp.Or(strings.TrimSpace(r.Line()), "the files in "+r.Root))
+	}
+	for _, note := range r.Notes {
+		c.say("%s", note)
+	}
+	return r, err
+}
+
+// addProcesses adds the other lines of a Procfile to the project's one app. They have its variables, secrets and user.
+func (f *deployFlags) addProcesses(ctx context.Context, c *console, client *api.Client, p *project.Project, others []kinds.Process) error {
+	web, stage := p.Apps[0], f.file.cluster.Stage
+	for _, process := range others {
+		name := appfile.StagedName(strings.TrimSuffix(web.Name, "-"+stage)+"-"+process.Name, stage)
+		have, err := existing(ctx, client, []spec.App{{Name: name}})
+		if err != nil {
+			return err
+		}
+		old, known := have[name]
+		if known && old.ProjectName() != f.id.Project {
+			return usagef("the line %s of the Procfile would be %s, which is another project's app; choose another -name", process.Name, name)
+		}
+		flags := appfile.NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
+		flags.Servers = f.app.Servers
+		if p.Have[name] = old; known {
+			flags, err = flags.Changing(p.Localize(old))
+		} else {
+			delete(p.Have, name)
+			c.say("%s runs the line %s of the Procfile", name, process.Name)
+			err = errors.Join(flags.Assume("name", name), flags.Assume("total", "1"),
+				flags.Assume("no-autorestart", strconv.FormatBool(process.IsStep())))
+		}
+		if err != nil {
+			return err
+		}
+		app, _, err := flags.App(c.dir, c.environ, process.Script, append([]string{}, process.Args...))
+		if err != nil {
+			return usagef("the line %s of the Procfile: %v", process.Name, err)
+		}
+		app.Env, app.Process.SecretEnv = maps.Clone(web.Env), maps.Clone(web.Process.SecretEnv)
+		app.Process.User, app.Process.Group = web.Process.User, web.Process.Group
+		if app, _ = appfile.KeepOverrides(app, old); process.IsStep() {
+			p.Apps = slices.Insert(p.Apps, 0, app)
+		} else {
+			p.Apps = append(p.Apps, app)
+		}
+	}
+	return nil
+}
+
+// addDefaultVariables gives a new project those of production. Any other is told of NODE_ENV once: before the cluster records it.
+func (f *deployFlags) addDefaultVariables(c *console, p *project.Project) {
+	known, _ := f.id.cluster.Find(f.id.Project)
+	isNew := len(known.Apps) == 0 && !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return p.Have[app.Name].Name != "" })
+	p.AddDefaultVariables(isNew)
+	if i := slices.IndexFunc(p.Apps, func(app spec.App) bool {
+		return appfile.StartsNode(app.Command) && app.Env["NODE_ENV"]+app.Process.SecretEnv["NODE_ENV"] == ""
+	}); i >= 0 && !isNew && !known.Recorded && f.id.cluster.Recording {
+		c.say("%s has no NODE_ENV, so Express and others show stack traces to visitors; to set it: -env NODE_ENV=production", p.Apps[i].Name)
+	}
+}

@@ -1,0 +1,119 @@
+package kinds
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// writeFolder makes a project. files are pairs of a name and a text.
+func writeFolder(t *testing.T, manifest string, files ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if manifest != "" {
+		files = append(files, "package.json", "{"+manifest+"}")
+	}
+	for i := 0; i < len(files); i += 2 {
+		name := filepath.Join(dir, files[i])
+		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(files[i+1]), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func with(dependency, start string) string {
+	return fmt.Sprintf(`"devDependencies": {%q: "9"}, "scripts": {"build": "b", "start": %q}`, dependency, start)
+}
+
+func TestEachRow(t *testing.T) {
+	untested := make(map[string]bool)
+	for _, r := range table() {
+		untested[r.name] = true
+	}
+	for _, c := range []struct {
+		manifest string
+		files    []string
+		want     string
+	}{
+		{with("a", "node a.js"), []string{"Procfile", "release: node m.js\r\nweb: node w.js\r\n# a: b\r\nmail: a | b\r\n"},
+			"Procfile: w.js [{release m.js []} {mail a | b []}]"},
+		{with("a", "node a.js"), []string{"Procfile", "mail: node m.js"}, "Procfile: a.js [{mail m.js []}]"},
+		{"", []string{"Procfile", "worker: node bot.js", "bot.js", ""}, "Procfile: bot.js []"},
+		{with("next", "next start"), nil, "Next.js: next start []"},
+		{with("next", "next start"), []string{"next.config.ts", "// output: 'export'"}, "Next.js: next start []"},
+		{with("next", "next start"), []string{"next.config.mjs", `{ output: "export" }`}, "Next.js: out/ []"},
+		{with("next", "node server.js"), []string{"server.js", ""}, "start script: server.js []"},
+		{with("nuxt", ""), nil, "Nuxt: .output/server/index.mjs []"},
+		{`"dependencies": {"nuxt": "4"}, "scripts": {"build": "nuxt generate"}`, nil, "Nuxt: .output/public/ []"},
+		{with("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-node'"}, "SvelteKit: build/index.js []"},
+		{with("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-static'"}, "SvelteKit: build/ []"},
+		{with("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-auto'"}, "sv add"},
+		{with("astro", "astro dev"), nil, "Astro: dist/ [] the start script (astro dev) is for development"},
+		{with("astro", ""), []string{"astro.config.mjs", "import n from '@astrojs/node'"}, "Astro: dist/server/entry.mjs []"},
+		{with("astro", ""), []string{"astro.config.mjs", "{ adapter: vercel() }"}, "astro add node"},
+		{with("@react-router/dev", "react-router-serve b.js"), nil, "React Router: npm start []"},
+		{with("@react-router/dev", ""), []string{"react-router.config.ts", "{ ssr: false }"}, "React Router: build/client/spa []"},
+		{with("@nestjs/core", "nest start"), nil, "NestJS: dist/main.js []"},
+		{with("@angular/cli", "ng serve"), []string{"angular.json", `{"projects": {"a": {"architect": {"build": {"builder": "x:application"}}}}}`},
+			"Angular: dist/a/browser/spa []"},
+		{with("react-scripts", "react-scripts start"), nil, "Create React App: build/spa []"},
+		{with("@11ty/eleventy", "npx @11ty/eleventy --serve"), nil, "Eleventy: _site/ []"},
+		{with("vite", "vite"), []string{"index.html", "", "vite.config.js", "{ build: { outDir: './www' } }"}, "Vite: www/spa []"},
+		{with("vite", ""), []string{"index.html", "", "server.js", ""}, "main file: server.js []"},
+		{`"devDependencies": {"vite": "6"}`, []string{"index.html", ""}, `needs a script "build"`},
+		{with("a", "serve -s build -l $PORT"), nil, "start script: build/spa []"},
+		{with("a", "nodemon app.js"), nil, "start script: app.js []"},
+		{with("a", "tsx watch a.ts"), nil, "is meant for development"},
+		{with("a", "node --enable-source-maps a.js"), nil, "start script: node --enable-source-maps a.js []"},
+		{with("a", "A=1 node a.js") + `, "devEngines": {}`, nil, "start script: npm start --force []"},
+		{`"dependencies": {"a": "1"}, "main": "gone.js"`, []string{"src/index.js", ""}, "main file: src/index.js []"},
+		{"", []string{"go.mod", "", "cmd/shop/main.go", "package main"}, "Go: bin/app []"},
+		{"", []string{"go.mod", "", "cmd/a/a.go", "package main", "cmd/b/b.go", "package main"}, "has 2 programs"},
+		{"", []string{"index.html", `<script src="app.js"></script>`, "app.js", ""}, "static site: ./ []"},
+		{with("a", ""), []string{"netlify.toml", `publish = "site"`}, "static site: site/ []"},
+		{with("a", ""), []string{"index.html", ""}, "-root dist"},
+		{with("a", ""), nil, "add a start script"},
+		{`"name": `, nil, "package.json: invalid character"},
+	} {
+		r, err := Detect(writeFolder(t, c.manifest, c.files...), true)
+		runs := r.Line()
+		if r.Root != "" {
+			runs = r.Root + "/" + map[bool]string{true: "spa"}[r.SPA]
+		}
+		got := fmt.Sprintf("%s: %s %v %s", r.Kind, runs, r.Others, strings.Join(r.Notes, " "))
+		if err != nil {
+			got = err.Error()
+		}
+		if delete(untested, r.Kind); !strings.Contains(got, c.want) {
+			t.Errorf("%s %q: got %s; want %s", c.manifest, c.files, got, c.want)
+		}
+	}
+	if len(untested) > 0 {
+		t.Errorf("these rows have no test: %v", untested)
+	}
+}
+
+func TestAppOfAWorkspace(t *testing.T) {
+	const app, library = `{"scripts": {"start": "node a.js"}}`, `{"main": "package.json"}`
+	for want, files := range map[string][]string{
+		"apps/api":                 {"apps/api/package.json", app, "packages/ui/package.json", library},
+		"apps/web":                 {"apps/docs/package.json", app, "apps/web/package.json", app},
+		"meshnode deploy apps/api": {"apps/api/package.json", app, "apps/bot/package.json", app},
+	} {
+		if got, err := FindApp(writeFolder(t, `"workspaces": ["apps/*"]`, files...)); !strings.Contains(fmt.Sprint(got, err), want) {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
+	}
+}
+
+func TestManualHasTheTable(t *testing.T) {
+	if page, err := os.ReadFile("../../../docs/frameworks.md"); !strings.Contains(string(page), Manual()) {
+		t.Errorf("docs/frameworks.md (%v) lacks:\n%s", err, Manual())
+	}
+}

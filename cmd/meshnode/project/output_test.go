@@ -1,0 +1,81 @@
+package project
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/store/spec"
+)
+
+func TestWhichChangeOutdatesTheOutput(t *testing.T) {
+	for _, c := range []struct {
+		changed        string
+		withGit, isOld bool
+	}{
+		{"src/a.ts", true, true}, {"src/a.ts", false, true}, {"public/logo.png", true, true}, {"client/src/b.tsx", true, true},
+		{"public/logo.png", false, false}, {"README.md", true, false}, {"package-lock.json", true, false}, {"logs/a.txt", true, false},
+		{".env", true, false}, {"uploads/photo.jpg", true, false}, {"meshnode.yaml", true, false}, {"dist/a.js", true, false},
+	} {
+		p := Project{Root: t.TempDir(), Apps: []spec.App{{Command: []string{"npm", "start"}}}}
+		p.Apps[0].Bundle.SharedPaths = []string{"uploads"}
+		fill(t, p.Root, map[string]string{"package.json": "{}", ".gitignore": "dist\nlogs\n", "client/package.json": "{}", c.changed: ""})
+		fill(t, p.Root, map[string]string{"dist/a.js": "", "client/dist/b.js": ""})
+		for name, age := range map[string]time.Duration{"dist/a.js": -time.Minute, "client/dist/b.js": -time.Minute} {
+			setAge(t, filepath.Join(p.Root, name), age)
+		}
+		setAge(t, filepath.Join(p.Root, c.changed), -time.Hour)
+		if c.withGit {
+			if out, err := exec.CommandContext(t.Context(), "sh", "-c", `cd "$0" && git init -q && git add -A`, p.Root).CombinedOutput(); err != nil {
+				t.Skipf("needs git: %v %s", err, out)
+			}
+		}
+		if why, found := p.CheckOutput(t.Context(), os.Environ()); !found || strings.HasPrefix(why, c.changed+" is newer") != c.isOld {
+			t.Errorf("%+v: got %q, %t", c, why, found)
+		}
+	}
+}
+
+func setAge(t *testing.T, name string, age time.Duration) {
+	t.Helper()
+	if err := os.Chtimes(name, time.Now(), time.Now().Add(-age)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestModulesAgainstTheLockFile(t *testing.T) {
+	for _, c := range []struct{ lock, text, record, installed string }{
+		{"package-lock.json", `{"packages": {"node_modules/a": {"version": "V"}, "node_modules/b": {"dev": true}}}`,
+			"node_modules/.package-lock.json", "{}"},
+		{"pnpm-lock.yaml", "resolution: {integrity: sha512-V}", "node_modules/.pnpm/lock.yaml", "resolution: {integrity: sha512-1.0.0}"},
+		{"yarn.lock", `resolved "https://a.test/a-V.tgz#0"`, "node_modules/.yarn-integrity", `"a@1": "https://b.test/a-1.0.0.tgz#0"`},
+		{"yarn.lock", `resolution: "a@npm:V"`, "node_modules/.yarn-state.yml", `"a@npm:1.0.0":`},
+		{"yarn.lock", `resolution: "a@npm:V"`, ".pnp.cjs", `["a", [["npm:1.0.0", {`},
+		{"bun.lock", `    "a": ["a@V", ""]`, "unused", ""},
+	} {
+		for version, differs := range map[string]bool{"1.0.0": false, "2.0.0": true} {
+			p := Project{Root: t.TempDir()}
+			fill(t, p.Root, map[string]string{"package.json": `{"dependencies": {"a": "*"}}`, "node_modules/a/package.json": `{"version": "1.0.0"}`,
+				c.lock: strings.Replace(c.text, "V", version, 1), c.record: c.installed})
+			if why, _ := p.CheckModules(); (why != "") != differs {
+				t.Errorf("%s with %s: got %q", c.record, version, why)
+			}
+		}
+	}
+}
+
+func TestVersionsOfNode(t *testing.T) {
+	for asked, want := range map[[2]string]bool{
+		{">=18", ""}: true, {"^18 || ^20.1", "v20"}: true, {"20.x", "lts/iron\r\n"}: true, {"", "lts/*"}: true, {"soon", "node"}: true,
+		{">= 22", ""}: false, {">=18", "22 # newer"}: false, {"", "20.1.0"}: false, {"", "lts/jod"}: false,
+	} {
+		p := Project{Root: t.TempDir()}
+		fill(t, p.Root, map[string]string{"package.json": `{"engines": {"node": "` + asked[0] + `"}}`, ".nvmrc": asked[1]})
+		if got := Satisfies("v20.11.1", p.ListNodeRanges()); got != want {
+			t.Errorf("%q: got %t for %q", asked, got, p.ListNodeRanges())
+		}
+	}
+}
