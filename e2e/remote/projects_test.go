@@ -71,6 +71,10 @@ func TestWhatRunsIsWhatTheSourcesSay(t *testing.T) {
 	write("3")
 	m.expect(deployFast+"-build-on here", 0, "so this machine builds")
 	m.expectPage(l, "/", "3,dep,production,1.2.3")
+	m.expect("npm pkg set scripts.postbuild=false; touch src/server.js; "+deployFast, 1, "nothing was deployed")
+	m.expect("npm pkg delete scripts.postbuild; "+deployFast, 0, "the last build has failed")
+	m.expect(deployFast+"-env VITE_API=staging -stage staging", 0, "the last build had other variables")
+	m.expect(deployFast, 0, "the last build had other variables")
 	m.expect(deployFast+"-env PORT- -wait 40s -listen-timeout 1s", 2, "random port", "-env PORT=3000")
 	m.expectPage(l, "/", "3,dep,production,1.2.3")
 }
@@ -84,6 +88,7 @@ func TestStaticSiteHasOnlyItsOutput(t *testing.T) {
 	m.expectPage(l, "/package.json", "built for a")
 
 	m.expect("meshnode init -yaml; cat meshnode.yaml", 0, "root: dist", "spa: true")
+	m.expect(deployFast, 1, "has no hosts")
 	m.Write("meshnode.yaml", "apps: [{ name: shop, root: dist, hosts: [shop.test], tls: off, build: npm run build, env: { VITE_API: b } }]")
 	m.expect("npm ci --offline --silent; NODE_OPTIONS=--openssl-legacy-provider "+deployFast, 0, "shop: 1 file")
 	m.expectPage(l, "/", "built for b")
@@ -95,7 +100,9 @@ func TestProcfileAndProgramsOfPackages(t *testing.T) {
 	m.Write("web.js", answers("'web'"))
 	m.Write("worker.js", "console.log('working with', process.env.TOKEN); setInterval(() => {}, 1e3)")
 	m.Write("Procfile", "release: migrate up\nweb: node web.js\n")
-	m.expect("TOKEN=t0ken "+deployFast+"-i 1 -host shop.test -tls off -secret-env TOKEN", 0, "shop-release")
+	const first = "TOKEN=t0ken " + deployFast + "-i 1 -host shop.test -tls off -secret-env TOKEN"
+	m.expect("sed -i 's/migrate up/node -e fails/' Procfile; ! "+first, 0, "fails is not defined")
+	m.expect("sed -i 's/node -e fails/migrate up/' Procfile; "+first, 0, "shop-release: release 2 has run")
 	m.expectPage(l, "/", "web")
 	m.expect("echo 'worker: node worker.js' >>Procfile; "+deployFast, 0, "shop-worker")
 	m.expect("meshnode logs -nostream shop-release shop-worker", 0, "migrated with t0ken", "working with t0ken")

@@ -48,7 +48,7 @@ func (f *deployFlags) leaveToServer(p *project.Project) {
 // buildUnlessOnServer makes the files of a project here, unless a server has to.
 func (f *deployFlags) buildUnlessOnServer(ctx context.Context, c *console, client *api.Client, p *project.Project,
 	build string) (err error) {
-	f.server.command = build
+	f.server.command, f.server.allCurrent = build, f.id.cluster.Recording
 	if !p.OnServer && !p.Built && f.server.isAutomatic(p) {
 		why := lacksPackagesFor(p, build)
 		if f.server.place == buildAuto && !p.HasPackagesHere() {
@@ -82,7 +82,7 @@ func (f *deployFlags) buildForScript(ctx context.Context, c *console, client *ap
 	if old.Name == "" && project.ReadText(p.Root, "package.json") != "" {
 		f.server.variables = []string{"NODE_ENV=production"}
 	}
-	f.server.variables = append(f.server.variables, project.BuildVariables([]spec.App{early}, f.buildOr(old.Bundle.Build))...)
+	f.server.variables = append(f.server.variables, project.BuildVariables([]spec.App{early})...)
 	return f.buildUnlessOnServer(ctx, c, client, p, f.buildOr(old.Bundle.Build))
 }
 
@@ -101,17 +101,26 @@ func (f *deployFlags) carryOut(ctx context.Context, c *console, client *api.Clie
 	}
 	p.Built = true
 	c.say("%s", build)
+	dir, variables := cmp.Or(f.server.hereDir, p.Root), slices.Concat(f.server.variables, project.BuildVariables(p.Apps))
+	if isPrivate := func(entry string) bool { return !project.IsPublic(entry) }; f.server.here == "" && !project.OnlyBuilds(dir, build) {
+		if slices.ContainsFunc(variables, func(entry string) bool { return isPrivate(entry) && !strings.HasPrefix(entry, "NODE_ENV=") }) {
+			c.say("this command may do more than build, so of the app's variables it gets only those for pages, like VITE_*")
+		}
+		variables = slices.DeleteFunc(variables, isPrivate)
+	}
 	server, _ := f.server.describe(ctx, client) // a command that needs its answer fails
-	m, _ := project.ReadManifest(p.Root)
-	env := slices.Concat(f.server.variables, project.BuildVariables(p.Apps, build), []string{"SOURCE_VERSION=" + readRevision(ctx, c, p),
+	m, _ := project.ReadManifest(dir)
+	line, env := build, slices.Concat(variables, []string{"SOURCE_VERSION=" + readRevision(ctx, c, p),
 		"MESHNODE_ARCH=" + strings.TrimPrefix(server.Platform, "linux/")})
-	line := build
 	if c.variable("NODE_ENV") == "" && slices.Contains(env, "NODE_ENV=production") {
 		line, env = shellline.ClearNodeEnvOfInstalls(build), append(env, shellline.KeepDevPackages(build, m.Scripts)...)
 	}
 	// The shell's own variables go before the app's.
-	env = append(append(env, c.environ...), "PATH="+c.variable("PATH")+":"+filepath.Join(p.Root, "node_modules/.bin"))
-	code, err := tool.Run(ctx, []string{"sh", "-c", line}, p.Root, env, c.errs)
+	env = append(append(env, c.environ...), "PATH="+c.variable("PATH")+":"+filepath.Join(dir, "node_modules/.bin"))
+	record := project.FindBuildRecord(c.cacheFolder(), dir)
+	record.Begin()
+	code, err := tool.Run(ctx, []string{"sh", "-c", line}, dir, env, c.errs)
+	record.End(variables, err == nil && code == 0)
 	if p.Unbuilt = false; err == nil && code == 0 && f.server.here != "" {
 		if p.IncludeWorkspace(); p.FindMissing() != "" {
 			err = fmt.Errorf("it has made no %s; name the script to run, or a static site's folder with -root", p.FindMissing())

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"flag"
+	"maps"
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
@@ -115,6 +117,11 @@ func (f *changeFlags) override(ctx context.Context, c *console, client *api.Clie
 		app, err := flags.Override(old, c.environ, false)
 		if err != nil {
 			return &usageError{err: err}
+		}
+		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
+			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {
+				c.say("warning: builds write %s into the pages of %s, so they get the new value with the next deploy", name, app.Name)
+			}
 		}
 		warnOfReplaced(c, old, app)
 		if old.Step.IsZero() || flags.Says("pinned") { // a step runs where the app with the files does

@@ -25,11 +25,12 @@ func (f *deployFlags) checkCurrent(ctx context.Context, c *console, p *project.P
 	case why == "":
 	case f.server.place == buildHere:
 		c.say("%s, so this machine builds", why)
-		if p.Unbuilt, f.server.here = true, p.InstallAndBuild(install); install {
+		if p.Unbuilt, f.server.here, f.server.hereDir = true, p.InstallAndBuild(install), p.Root; install {
 			p.WarnOfLockFiles()
 		}
 	default:
 		c.say("%s, so a server installs and builds", why)
+		warnOfShellVariables(c, p)
 		f.server.outdated = true
 		f.leaveToServer(p)
 	}
@@ -51,9 +52,10 @@ func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.P
 		}
 		return modules, install
 	}
-	stale, found := p.CheckOutput(ctx, c.environ)
 	// A project that has always been sent as it is may be bundled, or have an output that is not seen.
 	wasSent := f.server.place != buildAuto && slices.ContainsFunc(p.Apps, func(app spec.App) bool { return !p.Have[app.Name].Bundle.IsZero() })
+	output := p.CheckOutput(ctx, c.environ, wasSent)
+	stale, found := cmp.Or(output.Stale, findOtherVariables(c, p, output, wasSent)), !output.Time.IsZero()
 	switch missing := p.FindMissing(); {
 	case missing != "":
 		return cmp.Or(modules, "there is no "+strings.TrimPrefix(missing, p.Root+"/")+" here"), install
@@ -65,6 +67,35 @@ func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.P
 		return cmp.Or(modules, "nothing is built here"), install
 	}
 	return modules, install
+}
+
+// findOtherVariables says why an output may have other variables than the app. A build that deploy has not run has had the shell's.
+func findOtherVariables(c *console, p *project.Project, output project.Output, wasSent bool) string {
+	variables := project.BuildVariables(p.Apps)
+	if why, known := project.FindBuildRecord(c.cacheFolder(), p.Root).Check(output.Time, variables); known {
+		return why
+	}
+	for _, entry := range variables {
+		name, value, _ := strings.Cut(entry, "=")
+		wasSo := slices.ContainsFunc(p.Apps, func(app spec.App) bool {
+			old := p.Have[app.Name]
+			return wasSent && old.Env[name] == value && !slices.Contains(old.Overrides(), spec.VariableOverride+name)
+		})
+		if project.IsPublic(entry) && c.variable(name) != value && !wasSo {
+			return "the build needs " + name
+		}
+	}
+	return ""
+}
+
+// warnOfShellVariables names a variable for pages that a build on this machine has, and one on a server lacks.
+func warnOfShellVariables(c *console, p *project.Project) {
+	for _, entry := range c.environ {
+		name, _, _ := strings.Cut(entry, "=")
+		if project.IsPublic(entry) && !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return app.Env[name]+app.Process.SecretEnv[name] != "" }) {
+			c.say("warning: the server's build lacks %s of your shell; give it with -env, or use -build-on here", name)
+		}
+	}
 }
 
 var runsScript = regexp.MustCompile(`^(npm|pnpm|yarn|bun) run ([\w:-]+)$|^(yarn|pnpm) (build)$`)

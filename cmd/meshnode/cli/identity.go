@@ -112,8 +112,11 @@ func (f *deployFlags) loadAsProject(ctx context.Context, c *console, client *api
 // identifyScript decides which project a folder without an app file is. Its one app gets no other name unless -project asks for that.
 func (f *deployFlags) identifyScript(ctx context.Context, c *console, client *api.Client, name string) (err error) {
 	source := identity.ReadSource(c.dir, spec.NoFile, f.file.cluster.Stage)
-	f.id, err = identify(ctx, client, f.withProjectFlag(folderApps{source: source, apps: []spec.App{{Name: name}},
-		allNames: []string{name}}))
+	names := []string{name}
+	for _, suffix := range listProcessSuffixes(c.dir) { // a step may be all that a failed first deploy has left
+		names = append(names, name+suffix)
+	}
+	f.id, err = identify(ctx, client, f.withProjectFlag(folderApps{source: source, apps: []spec.App{{Name: name}}, allNames: names}))
 	name = appfile.StagedName(name, source.Stage)
 	if err != nil || f.project != "" || !f.id.IsNew || f.id.NameOf(name) == name {
 		return err

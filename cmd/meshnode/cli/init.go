@@ -37,6 +37,10 @@ func initVerb() verb {
 						return err
 					}
 				}
+				if dir, err := kinds.FindApp(c.dir); err == nil && dir != c.dir && c.usualFile() == "" { // deploy looks for the file there
+					inApp := *c
+					inApp.dir, c = dir, &inApp
+				}
 				if _, err := project.ReadManifest(c.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 					return err
 				}
@@ -86,25 +90,17 @@ func makeAppFile(dir string, asYAML bool) (file, text string, unknown error) {
 		name += "-app"
 	}
 	name = strings.TrimPrefix(name, "-")
-	appDir, unknown := kinds.FindApp(dir)
-	var r kinds.Recipe
-	if unknown == nil {
-		r, unknown = kinds.Detect(appDir, true)
-	}
+	r, unknown := kinds.Detect(dir, true)
 	form := scriptForm
 	if file = "ecosystem.config.js"; asYAML {
 		file, form = "meshnode.yaml", yamlForm
 	} else if m.Type == "module" {
 		file = "ecosystem.config.cjs"
 	}
-	var common []string
-	if appDir != dir && appDir != "" {
-		common = append(common, "cwd: "+form.quote(strings.TrimPrefix(appDir, dir+"/")))
-	}
 	const production = "env: { NODE_ENV: 'production' }"
 	steps, workers := form.migration, ""
 	for _, p := range r.Others {
-		keys := slices.Concat([]string{"name: " + form.quote(name+"-"+p.Name)}, form.command(p.Script, p.Args), common,
+		keys := slices.Concat([]string{"name: " + form.quote(name+"-"+p.Name)}, form.command(p.Script, p.Args),
 			[]string{"total: 1", production})
 		if p.IsStep() {
 			steps = fmt.Sprintf(form.otherApp, strings.Join(append(keys, "autorestart: false"), ", "))
@@ -112,7 +108,7 @@ func makeAppFile(dir string, asYAML bool) (file, text string, unknown error) {
 			workers += fmt.Sprintf(form.otherApp, strings.Join(keys, ", "))
 		}
 	}
-	return file, fmt.Sprintf(form.text, steps, name, form.writeKeys(slices.Concat(form.listKeys(r), common)), workers), unknown
+	return file, fmt.Sprintf(form.text, steps, name, form.writeKeys(form.listKeys(r)), workers), unknown
 }
 
 // fileForm is how an app file is written in one language.

@@ -46,7 +46,9 @@ func (f *deployFlags) find(ctx context.Context, c *console, client *api.Client, 
 		if at.dir, err = f.findWorkspaceApp(ctx, c, client, p.Root); err != nil {
 			return p, err
 		}
-		p.Root = at.dir
+		if at.dir != p.Root {
+			p.Root, word = at.dir, at.usualFile()
+		}
 	}
 	switch {
 	case word != "" && isFile(word):
@@ -126,7 +128,7 @@ func (f *deployFlags) ofFile(ctx context.Context, c *console, client *api.Client
 	if f.project == "" && f.file.header.Project == "" {
 		err = project.RefuseOthers(ctx, client, f.file.guessed(), p.Have, p.Root)
 	}
-	err = errors.Join(err, f.addPredecessors(ctx, client, p))
+	err = errors.Join(err, f.addPredecessors(ctx, client, p), f.refuseLostHosts(ctx, client, p))
 	f.server.recallPlace(ctx, client, slices.Sorted(slices.Values(spec.NamesOf(slices.Collect(maps.Values(p.Have))))))
 	return errors.Join(err, f.rememberOwn(ctx, c, client, p))
 }
@@ -318,6 +320,14 @@ func fromHere(ctx context.Context, c *console, client *api.Client, guess, script
 		return guess, err
 	}
 	found, err := project.DeployedFrom(ctx, client, names, project.Origin(c.dir), script)
+	for i := range found { // the lines of a Procfile stand for their main app
+		for _, suffix := range listProcessSuffixes(c.dir) {
+			found[i] = strings.TrimSuffix(found[i], suffix)
+		}
+	}
+	if found = slices.Compact(slices.Sorted(slices.Values(found))); slices.Contains(found, guess) {
+		return guess, err
+	}
 	switch {
 	case err != nil || len(found) == 0:
 		return guess, err

@@ -48,6 +48,8 @@ func (f *deployFlags) chooseRecipe(c *console, p *project.Project, old spec.App)
 		return kinds.Recipe{}, f.app.Serve(f.app.Root(), "", nil, nil)
 	case err != nil:
 		return r, &usageError{err: err}
+	case r.Root == "." && old.Name != "" && !old.Serves():
+		return r, usagef("the script of %s is gone; name it, or to publish this whole folder: -root .", old.Name)
 	case r.Root != "":
 		if old.Serves() {
 			r.SPA = slices.Contains(old.Command, "-spa")
@@ -72,6 +74,32 @@ func (f *deployFlags) chooseRecipe(c *console, p *project.Project, old spec.App)
 		c.say("%s", note)
 	}
 	return r, err
+}
+
+// listProcessSuffixes returns what the lines of a Procfile add to the name of the main app.
+func listProcessSuffixes(dir string) (suffixes []string) {
+	r, _ := kinds.Detect(dir, true) // then it has none
+	for _, process := range r.Others {
+		suffixes = append(suffixes, "-"+process.Name)
+	}
+	return suffixes
+}
+
+// refuseLostHosts keeps a project's first app file, as init writes it, from taking away the hosts that flags have given.
+func (f *deployFlags) refuseLostHosts(ctx context.Context, client *api.Client, p *project.Project) error {
+	known, _ := f.id.cluster.Find(f.id.Project)
+	for _, app := range p.Apps {
+		old := p.Have[app.Name]
+		if len(old.Web.Hosts) == 0 || len(app.Web.Hosts) > 0 || slices.Contains(f.file.keys[app.Name], "hosts") ||
+			slices.Contains(old.Overrides(), spec.HostsOverride) {
+			continue
+		}
+		if d, _ := api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); d.Start || known.Source.File == spec.NoFile {
+			return usagef("%s serves %s, and %s has no hosts; add hosts: ['%s'] and its other flags there, or hosts: [] to end that",
+				app.Name, old.Web.Hosts[0], p.File, strings.Join(old.Web.Hosts, "', '"))
+		}
+	}
+	return nil
 }
 
 // addProcesses adds the other lines of a Procfile to the project's one app. They have its variables, secrets and user.

@@ -41,9 +41,11 @@ type serverBuild struct {
 	// outdated says that the folder's packages or output have decided.
 	outdated  bool
 	here      string   // the line that installs and builds on this machine, if the folder needs that
+	hereDir   string   // where that line runs
 	variables []string // for a build on this machine that runs before the apps are known
 	// What the release needs beside the project's files.
 	nodeRanges, tools, outputs []string
+	allCurrent                 bool         // all servers find what a build adds to a release
 	builder                    *api.Builder // nil = not asked yet
 }
 
@@ -81,9 +83,9 @@ func (b *serverBuild) findRuntimes(ctx context.Context, client *api.Client, p *p
 			b.nodeRanges = append(ranges, major)
 		}
 	}
-	if server.Tools == nil {
+	if server.Tools == nil || !b.allCurrent {
 		if b.nodeRanges = nil; !project.Satisfies(server.NodeJS, ranges) {
-			p.Say("warning: the project asks for Node.js %s, and runs on the servers' %s; an upgraded server would fetch it", ranges[0],
+			p.Say("warning: the project asks for Node.js %s, and runs on the servers' %s; it is fetched once all servers are upgraded", ranges[0],
 				server.NodeJS)
 		}
 		return
@@ -156,12 +158,8 @@ func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *p
 	if p.HasOwnNode() || p.NamesItsNode() {
 		server.NodeJS = ""
 	}
-	if ranges := p.ListNodeRanges(); server.Tools != nil && !project.Satisfies(server.NodeJS, ranges) { // the release gets another one
-		if server.NodeJS = ranges[0]; !slices.ContainsFunc(found, func(n bundle.Native) bool {
-			return n.Node != "" && !project.Satisfies(n.Node, ranges)
-		}) {
-			server.NodeJS = ""
-		}
+	if ranges := p.ListNodeRanges(); b.allCurrent && !project.Satisfies(server.NodeJS, ranges) {
+		server.NodeJS = "the version that the release gets" // only the build knows whether that one can be had
 	}
 	if server.NoWorkers { // the workers' servers may differ from it
 		found = slices.DeleteFunc(found, func(n bundle.Native) bool {

@@ -80,10 +80,13 @@ func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Upl
 		from.Accept = func(found []bundle.Native) error { return f.server.checkModules(ctx, up.Client, p, found) }
 	}
 	f.server.findRuntimes(ctx, up.Client, p, from.Node)
-	cache := cmp.Or(c.variable("XDG_CACHE_HOME"), filepath.Join(c.variable("HOME"), ".cache"))
-	from.Dir, from.From, from.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Within)), project.ChunkCache(cache, p.Root)
+	from.Dir, from.From, from.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Within)), project.ChunkCache(c.cacheFolder(), p.Root)
 	from.Progress = (&quarters{c: c, what: filepath.Base(p.Root)}).show
 	return bundle.Pack(ctx, from)
+}
+
+func (c *console) cacheFolder() string {
+	return cmp.Or(c.variable("XDG_CACHE_HOME"), filepath.Join(c.variable("HOME"), ".cache"))
 }
 
 // quarters says how far something large is, four times.

@@ -35,7 +35,7 @@ func findText(config, key string) string {
 
 // uses reports whether the project has a framework, and no start script of its own. usual are those that the framework suggests.
 func (f folder) uses(framework string, usual ...string) bool {
-	return f.Has(framework) && (f.start == "" || IsDevServer(f.start) || slices.Contains(usual, f.start))
+	return f.Has(framework) && (f.start == "" || isOnlyDevServer(f.start) || slices.Contains(usual, f.start))
 }
 
 func readNext(f folder) (Recipe, error) {
@@ -125,11 +125,17 @@ func readNest(f folder) (Recipe, error) {
 // staticRow is a tool that makes only files. A project that has a server beside it is no such kind.
 func staticRow(name, tool, runs string, findOutput func(folder) string, isSPA bool) row {
 	return row{name, "`" + tool + "`", runs, true, func(f folder) (Recipe, error) {
-		if !f.uses(tool) || f.start == "" && f.hasFile("server.js") || runsWatchedFile.MatchString(f.start) {
+		if !f.uses(tool) || f.start == "" && f.hasServer() {
 			return Recipe{}, nil
 		}
 		return Recipe{Root: findOutput(f), SPA: isSPA}, nil
 	}}
+}
+
+func (f folder) hasServer() bool {
+	return f.hasFile("server.js") || slices.ContainsFunc([]string{"express", "fastify", "koa", "hono"}, func(name string) bool {
+		return f.Needs[name] != ""
+	})
 }
 
 func fixed(output string) func(folder) string { return func(folder) string { return output } }
@@ -205,10 +211,12 @@ func goBuild(program string) string {
 
 func readStaticSite(f folder) (Recipe, error) {
 	builds := project.HasBuildScript(f.dir)
-	switch root := findText(project.ReadText(f.dir, "netlify.toml"), "publish"); {
-	case builds && filepath.IsLocal(root):
+	netlify := project.ReadText(f.dir, "netlify.toml")
+	root := path.Join(findText(netlify, "base"), findText(netlify, "publish"))
+	switch {
+	case findText(netlify, "publish") != "" && root != "." && filepath.IsLocal(root) && (builds || f.hasFile(root+"/index.html")):
 		return Recipe{Root: root}, nil
-	case !f.hasFile("index.html"):
+	case !f.hasFile("index.html") || f.hasServer():
 		return Recipe{}, nil
 	case builds:
 		return Recipe{}, errors.New("which folder does the build make? name it, like: meshnode deploy -root dist")

@@ -25,6 +25,13 @@ var (
 // IsDevServer reports whether a line of a shell starts a server that is meant for development.
 func IsDevServer(line string) bool { return devServer.MatchString(line) }
 
+var doesMore = regexp.MustCompile(`[;&|]|nodemon|ts-node|tsx |(node|bun|run) --`)
+
+// isOnlyDevServer reports whether a line does nothing but start a framework's own development server.
+func isOnlyDevServer(line string) bool { return IsDevServer(line) && !doesMore.MatchString(line) }
+
+var startsServer = regexp.MustCompile(`\.listen\(|createServer|\brequire\(`)
+
 // resolveScript returns the line of a script, or that of the one to which it only passes on.
 func resolveScript(scripts map[string]string, name string) string {
 	line := strings.TrimSpace(scripts[name])
@@ -103,7 +110,8 @@ func readMainFile(f folder) (Recipe, error) {
 	usual := []string{"server.js", "app.js", "index.js", "main.js"}
 	page := project.ReadText(f.dir, "index.html")
 	for _, name := range append([]string{f.Main}, usual...) {
-		if f.hasFile(name) && !strings.Contains(page, path.Base(name)+`"></script>`) {
+		isOfPage := page != "" && len(f.Needs) == 0 && name != "server.js" && !startsServer.MatchString(project.ReadText(f.dir, name))
+		if f.hasFile(name) && !isOfPage {
 			return Recipe{Script: name}, nil
 		}
 	}

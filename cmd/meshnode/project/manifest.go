@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"meshnode/node/config/plaintext"
@@ -78,8 +79,10 @@ func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string)
 
 // IsStandalone reports whether a folder is what next build makes with output: standalone. It has neither sources nor all packages.
 func (m Manifest) IsStandalone(dir string) bool {
-	return regular(filepath.Join(dir, "server.js")) && (exists(filepath.Join(dir, ".next/required-server-files.json")) ||
-		nextStart.MatchString(m.Scripts["start"])) && !exists(filepath.Join(dir, "node_modules/next/dist/bin"))
+	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
+	return strings.Contains(ReadText(dir, "server.js"), "__NEXT_PRIVATE_STANDALONE_CONFIG") &&
+		ReadText(dir, "next.config.js", "next.config.mjs", "next.config.ts") == "" || has("server.js") &&
+		nextStart.MatchString(m.Scripts["start"]) && !slices.ContainsFunc([]string{"node_modules/next/dist/bin", "app", "pages", "src"}, has)
 }
 
 var isScript = regexp.MustCompile(`^[^-].*\.[cm]?js$`)

@@ -17,6 +17,7 @@ func TestWhichChangeOutdatesTheOutput(t *testing.T) {
 		withGit, isOld bool
 	}{
 		{"src/a.ts", true, true}, {"src/a.ts", false, true}, {"public/logo.png", true, true}, {"client/src/b.tsx", true, true},
+		{"src/license.ts", true, true}, {"server/a.js", false, true}, {"junit.xml", false, false},
 		{"public/logo.png", false, false}, {"README.md", true, false}, {"package-lock.json", true, false}, {"logs/a.txt", true, false},
 		{".env", true, false}, {"uploads/photo.jpg", true, false}, {"meshnode.yaml", true, false}, {"dist/a.js", true, false},
 	} {
@@ -33,8 +34,30 @@ func TestWhichChangeOutdatesTheOutput(t *testing.T) {
 				t.Skipf("needs git: %v %s", err, out)
 			}
 		}
-		if why, found := p.CheckOutput(t.Context(), os.Environ()); !found || strings.HasPrefix(why, c.changed+" is newer") != c.isOld {
-			t.Errorf("%+v: got %q, %t", c, why, found)
+		if o := p.CheckOutput(t.Context(), os.Environ(), true); o.Time.IsZero() || strings.HasPrefix(o.Stale, c.changed+" is newer") != c.isOld {
+			t.Errorf("%+v: got %+v", c, o)
+		}
+	}
+}
+
+func TestWhatTimesDoNotShow(t *testing.T) {
+	const commit = "git add -A; git -c user.name=a -c user.email=a@b.test commit -qm change; "
+	for script, want := range map[string]string{
+		"echo 2 >src/a.ts; touch -d '1 hour' src/a.ts; touch -d '2 hours' local.js dist/a.log": "src/a.ts is newer than dist",
+		"git rm -q page.md; " + commit + "touch -d '1 hour' .":                                 "page.md was removed since the build",
+		"git add -f dist; " + commit + "touch src src/* page.md dist/*":                        "",
+		"git add -f dist; " + commit + "echo 2 >src/a.ts; " + commit + "touch src/* dist/*":    "src/a.ts is newer than dist",
+	} {
+		p := Project{Root: t.TempDir()}
+		fill(t, p.Root, map[string]string{"package.json": "{}", ".gitignore": "dist\nlocal.js\n", "src/a.ts": "1", "page.md": ""})
+		fill(t, p.Root, map[string]string{"dist/a.js": ""})
+		shell := exec.CommandContext(t.Context(), "sh", "-ec", "git init -q; "+commit+script)
+		shell.Dir = p.Root
+		if out, err := shell.CombinedOutput(); err != nil {
+			t.Skipf("needs git and GNU touch: %v %s", err, out)
+		}
+		if got := p.CheckOutput(t.Context(), os.Environ(), true).Stale; got != want {
+			t.Errorf("%s: got %q, want %q", script, got, want)
 		}
 	}
 }

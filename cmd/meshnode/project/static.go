@@ -51,6 +51,9 @@ func (p *Project) KeepOnlyServed(shared []string) (lines []string) {
 			lines = append(lines, pattern+"*")
 		}
 	}
+	if !p.OnServer { // they have the last word; a server has got only what they allow
+		lines = append(lines, p.readIgnoreLines()...)
+	}
 	return lines
 }
 

@@ -65,19 +65,36 @@ func needsPort(app spec.App) bool {
 }
 
 var (
-	runsTests      = regexp.MustCompile(`\b(test|jest|vitest|mocha)\b`)
 	publicVariable = regexp.MustCompile(`^(VITE|REACT_APP|VUE_APP|GATSBY)_|(^|_)PUBLIC_`)
+	plainBuild     = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|(?:npm|pnpm|yarn|bun)(?: run)? (build[\w:-]*)) *$`)
+	usesDatabase   = regexp.MustCompile(`(?i)test|mocha|jest|check\b|\bci\b|migrat|seed|\bdb\b`)
 )
 
-// BuildVariables returns the main app's variables for a build on this machine, without its secrets. A command that runs tests gets only
-// those for browsers, because the others may lead to the production database.
-func BuildVariables(apps []spec.App, command string) (env []string) {
+// IsPublic reports whether bundlers write a variable into the pages.
+func IsPublic(entry string) bool {
+	name, _, _ := strings.Cut(entry, "=")
+	return publicVariable.MatchString(name)
+}
+
+// OnlyBuilds reports whether a command does nothing but install and build. Any other may run tests, which must not reach the production
+// database.
+func OnlyBuilds(dir, command string) bool {
+	m, _ := ReadManifest(dir)
+	return !slices.ContainsFunc(strings.Split(command, "&&"), func(part string) bool {
+		found := plainBuild.FindStringSubmatch(part)
+		return found == nil || found[1] != "" &&
+			usesDatabase.MatchString(m.Scripts["pre"+found[1]]+" "+m.Scripts[found[1]]+" "+m.Scripts["post"+found[1]])
+	})
+}
+
+// BuildVariables returns the main app's variables for a build on this machine, without its secrets.
+func BuildVariables(apps []spec.App) (env []string) {
 	if len(apps) == 0 {
 		return nil
 	}
 	main := apps[slices.Index(spec.NamesOf(apps), MainApp(apps))]
 	for _, name := range slices.Sorted(maps.Keys(main.Env)) {
-		if !runsTests.MatchString(command) || publicVariable.MatchString(name) {
+		if name != "PORT" || main.Env[name] != DefaultPort {
 			env = append(env, name+"="+main.Env[name])
 		}
 	}
