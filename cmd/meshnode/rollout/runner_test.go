@@ -130,3 +130,15 @@ func TestInterruptAfterAStep(t *testing.T) {
 		t.Errorf("succeeded: %t, with %q", r.Succeeded(), seen.lines)
 	}
 }
+
+func TestPortOfAnotherSiteIsNoFailure(t *testing.T) {
+	d := api.Description{Listeners: []api.Listener{{Node: "h2", Addr: ":3000", State: api.ListenerFailed, Learned: true}}}
+	nodes := []api.NodeProgress{{Node: "h2"}}
+	if why, _ := findClosedPorts(d, nodes); len(why) != 1 {
+		t.Errorf("an app without a host: got %q", why)
+	}
+	d.App.Web.Hosts = []string{"shop.test"}
+	if why, _ := findClosedPorts(d, nodes); len(why) != 0 {
+		t.Errorf("a site: got %q", why)
+	}
+}

@@ -28,6 +28,8 @@ func TestChooseManager(t *testing.T) {
 		"pnpm pnpm@8": {"pnpm-lock.yaml": "lockfileVersion: '6.0'"},
 		"pnpm pnpm@9.1.0": {"pnpm-lock.yaml": "lockfileVersion: '9.0'",
 			manifestName: `{"packageManager": "pnpm@9.1.0+sha512.0f"}`},
+		"bun bun@1":                    {"bun.lock": "{}"},
+		"pnpm pnpm@10.1.0":             {manifestName: `{"packageManager": "pnpm@10.1.0"}`},
 		"yarn yarn@1":                  {"yarn.lock": "# yarn lockfile v1"},
 		"yarn @yarnpkg/cli-dist@4.5.0": {"yarn.lock": berry, manifestName: "\ufeff" + `{"packageManager": "yarn@4.5.0"}`},
 	} {
