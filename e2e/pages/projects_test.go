@@ -43,8 +43,9 @@ func listFrontEnds() []frontEnd {
 					"export default { plugins: [sveltekit()], build: { sourcemap: true } };",
 			}},
 		{name: "react-router", build: "npx react-router build", keys: "script: npm, args: start, env: { PORT: 3000 }",
-			packages: "react-router@7 @react-router/dev@7 @react-router/node@7 @react-router/serve@7 react@19 react-dom@19 isbot@5 vite@6",
-			output:   "build", public: "build/client", prefix: "/assets/", lazy: "app/lazy.js", files: map[string]string{
+			packages: "react-router@7.9.6 @react-router/dev@7.9.6 @react-router/node@7.9.6 @react-router/serve@7.9.6 react@19 " +
+				"react-dom@19 isbot@5 vite@6",
+			output: "build", public: "build/client", prefix: "/assets/", lazy: "app/lazy.js", files: map[string]string{
 				"package.json": `{"type": "module", "scripts": {"start": "react-router-serve ./build/server/index.js"}}`,
 				"app/root.jsx": "import { Outlet, Scripts } from 'react-router';\n" +
 					"export default () => <html><body><Outlet /><Scripts /></body></html>;",

@@ -87,7 +87,8 @@ func (f *folder) isPlatformProgram(file File) bool {
 	if file.Mode&0o100 == 0 || name == "." || ofPlatform.MatchString(name) {
 		return file.Mode&0o100 != 0 && !spec.Within(file.Path, spec.ToolsFolder)
 	}
-	text, _ := readSmall(filepath.Join(f.dir, file.Path[:strings.LastIndex(file.Path, "node_modules/")], "node_modules", name, "package.json"))
+	text, _ := readSmall(filepath.Join(f.dir, file.Path[:strings.LastIndex(file.Path, "node_modules/")], "node_modules", name,
+		"package.json"))
 	var m struct {
 		Scripts struct{ Preinstall, Install, Postinstall string }
 	}

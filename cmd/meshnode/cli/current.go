@@ -53,7 +53,9 @@ func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.P
 		return modules, install
 	}
 	// A project that has always been sent as it is may be bundled, or have an output that is not seen.
-	wasSent := f.server.place != buildAuto && slices.ContainsFunc(p.Apps, func(app spec.App) bool { return !p.Have[app.Name].Bundle.IsZero() })
+	wasSent := f.server.place != buildAuto && slices.ContainsFunc(p.Apps, func(app spec.App) bool {
+		return !p.Have[app.Name].Bundle.IsZero()
+	})
 	output := p.CheckOutput(ctx, c.environ, wasSent)
 	stale, found := cmp.Or(output.Stale, findOtherVariables(c, p, output, wasSent)), !output.Time.IsZero()
 	switch missing := p.FindMissing(); {
@@ -92,7 +94,8 @@ func findOtherVariables(c *console, p *project.Project, output project.Output, w
 func warnOfShellVariables(c *console, p *project.Project) {
 	for _, entry := range c.environ {
 		name, _, _ := strings.Cut(entry, "=")
-		if project.IsPublic(entry) && !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return app.Env[name]+app.Process.SecretEnv[name] != "" }) {
+		if project.IsPublic(entry) && !slices.ContainsFunc(p.Apps,
+			func(app spec.App) bool { return app.Env[name]+app.Process.SecretEnv[name] != "" }) {
 			c.say("warning: the server's build lacks %s of your shell; give it with -env, or use -build-on here", name)
 		}
 	}

@@ -272,7 +272,8 @@ func (f *deployFlags) former(ctx context.Context, c *console, client *api.Client
 
 func isSameName(a, b spec.App) bool { return a.Name == b.Name }
 
-// started is the default script of an app that the table of kinds has not made: what package.json starts, or what ran before, if that was something else. An empty script stands for that.
+// started is the default script of an app that the table of kinds has not made: what package.json starts, or what ran before, if that was
+// something else. An empty script stands for that.
 func (f *deployFlags) started(c *console, p *project.Project, m project.Manifest, old spec.App, follows bool) (script string, args []string,
 	err error) {
 	script, args = m.Start(c.dir, p.OnServer || slices.Contains(old.Command, filepath.Join(c.dir, secondWord(m.Scripts["start"]))))

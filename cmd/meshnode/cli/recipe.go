@@ -113,7 +113,8 @@ func (f *deployFlags) addProcesses(ctx context.Context, c *console, client *api.
 		}
 		old, known := have[name]
 		if known && old.ProjectName() != f.id.Project {
-			return usagef("the line %s of the Procfile would be %s, which is another project's app; choose another -name", process.Name, name)
+			return usagef("the line %s of the Procfile would be %s, which is another project's app; choose another -name", process.Name,
+				name)
 		}
 		flags := appfile.NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 		flags.Servers = f.app.Servers
@@ -151,6 +152,7 @@ func (f *deployFlags) addDefaultVariables(c *console, p *project.Project) {
 	if i := slices.IndexFunc(p.Apps, func(app spec.App) bool {
 		return appfile.StartsNode(app.Command) && app.Env["NODE_ENV"]+app.Process.SecretEnv["NODE_ENV"] == ""
 	}); i >= 0 && !isNew && !known.Recorded && f.id.cluster.Recording {
-		c.say("%s has no NODE_ENV, so Express and others show stack traces to visitors; to set it: -env NODE_ENV=production", p.Apps[i].Name)
+		c.say("%s has no NODE_ENV, so Express and others show stack traces to visitors; to set it: -env NODE_ENV=production",
+			p.Apps[i].Name)
 	}
 }

@@ -85,7 +85,8 @@ func (b *serverBuild) findRuntimes(ctx context.Context, client *api.Client, p *p
 	}
 	if server.Tools == nil || !b.allCurrent {
 		if b.nodeRanges = nil; !project.Satisfies(server.NodeJS, ranges) {
-			p.Say("warning: the project asks for Node.js %s, and runs on the servers' %s; it is fetched once all servers are upgraded", ranges[0],
+			p.Say("warning: the project asks for Node.js %s, and runs on the servers' %s; it is fetched once all servers are upgraded",
+				ranges[0],
 				server.NodeJS)
 		}
 		return

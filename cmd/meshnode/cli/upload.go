@@ -61,7 +61,8 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 // sendFiles sends the project as it is, or only its sources if a server builds.
 func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Uploader, p *project.Project,
 	build string) (bundle.Result, error) {
-	from := bundle.Source{Start: p.Follows, Kind: p.Kind, BuildOn: f.server.remembered(), Secrets: p.Secrets, Keep: up.Keep, Missing: up.Missing}
+	from := bundle.Source{Start: p.Follows, Kind: p.Kind, BuildOn: f.server.remembered(), Secrets: p.Secrets, Keep: up.Keep,
+		Missing: up.Missing}
 	if p.OnServer {
 		if f.server.plan = p.PlanServerBuild(build); checkRoot(c, p.Root) != nil {
 			return bundle.Result{}, checkRoot(c, p.Root)

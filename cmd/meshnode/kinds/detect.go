@@ -61,7 +61,8 @@ func Detect(dir string, direct bool) (Recipe, error) {
 		if err == nil && r.Script+r.Root == "" {
 			continue
 		}
-		if r.Kind, r.IsFramework = row.name, row.isFramework; r.Root != "" && row.isFramework && !project.HasBuildScript(dir) && err == nil {
+		if r.Kind, r.IsFramework = row.name, row.isFramework; r.Root != "" && row.isFramework && !project.HasBuildScript(dir) &&
+			err == nil {
 			err = fmt.Errorf("%s needs a script \"build\" in package.json that makes %s", row.name, r.Root)
 		}
 		if row.isFramework && IsDevServer(f.start) {

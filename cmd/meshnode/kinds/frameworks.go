@@ -78,7 +78,8 @@ func readSvelteKit(f folder) (Recipe, error) {
 	case strings.Contains(config, "@sveltejs/adapter-static"):
 		return Recipe{Root: cmp.Or(findText(config, "pages"), "build"), SPA: findText(config, "fallback") == "index.html"}, nil
 	}
-	return Recipe{}, errors.New("this SvelteKit app has no adapter for a server of your own; add it: npx sv add sveltekit-adapter=adapter:node")
+	return Recipe{}, errors.New("this SvelteKit app has no adapter for a server of your own; add it: npx sv add " +
+		"sveltekit-adapter=adapter:node")
 }
 
 var astroAdapter = regexp.MustCompile(`\badapter\s*:`)

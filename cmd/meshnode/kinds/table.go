@@ -19,9 +19,11 @@ const mainFile = "main file"
 func table() []row {
 	return []row{
 		{"Procfile", "its line `web`", "that line; `release` as a step before it; each other line as one worker", false, readProcfile},
-		{"Next.js", "`next`", "`next start`; with `output: 'export'` the files in `out`; in a standalone folder `server.js`", true, readNext},
+		{"Next.js", "`next`", "`next start`; with `output: 'export'` the files in `out`; in a standalone folder `server.js`", true,
+			readNext},
 		{"Nuxt", "`nuxt`", "`.output/server/index.mjs`; after `nuxt generate` the files in `.output/public`", true, readNuxt},
-		{"SvelteKit", "`@sveltejs/kit`", "with adapter-node `build/index.js`; with adapter-static the files in `build`", true, readSvelteKit},
+		{"SvelteKit", "`@sveltejs/kit`", "with adapter-node `build/index.js`; with adapter-static the files in `build`", true,
+			readSvelteKit},
 		{"Astro", "`astro`", "the files in `dist`; with `@astrojs/node` `dist/server/entry.mjs`", true, readAstro},
 		{"React Router", "`@react-router/dev`", "its start script; with `ssr: false` the single-page app in `build/client`", true,
 			readReactRouter},

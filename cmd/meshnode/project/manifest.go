@@ -82,7 +82,8 @@ func (m Manifest) IsStandalone(dir string) bool {
 	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
 	return strings.Contains(ReadText(dir, "server.js"), "__NEXT_PRIVATE_STANDALONE_CONFIG") &&
 		ReadText(dir, "next.config.js", "next.config.mjs", "next.config.ts") == "" || has("server.js") &&
-		nextStart.MatchString(m.Scripts["start"]) && !slices.ContainsFunc([]string{"node_modules/next/dist/bin", "app", "pages", "src"}, has)
+		nextStart.MatchString(m.Scripts["start"]) && !slices.ContainsFunc([]string{"node_modules/next/dist/bin", "app", "pages", "src"},
+		has)
 }
 
 var isScript = regexp.MustCompile(`^[^-].*\.[cm]?js$`)

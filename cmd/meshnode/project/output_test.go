@@ -30,11 +30,13 @@ func TestWhichChangeOutdatesTheOutput(t *testing.T) {
 		}
 		setAge(t, filepath.Join(p.Root, c.changed), -time.Hour)
 		if c.withGit {
-			if out, err := exec.CommandContext(t.Context(), "sh", "-c", `cd "$0" && git init -q && git add -A`, p.Root).CombinedOutput(); err != nil {
+			if out, err := exec.CommandContext(t.Context(), "sh", "-c", `cd "$0" && git init -q && git add -A`,
+				p.Root).CombinedOutput(); err != nil {
 				t.Skipf("needs git: %v %s", err, out)
 			}
 		}
-		if o := p.CheckOutput(t.Context(), os.Environ(), true); o.Time.IsZero() || strings.HasPrefix(o.Stale, c.changed+" is newer") != c.isOld {
+		if o := p.CheckOutput(t.Context(), os.Environ(), true); o.Time.IsZero() ||
+			strings.HasPrefix(o.Stale, c.changed+" is newer") != c.isOld {
 			t.Errorf("%+v: got %+v", c, o)
 		}
 	}
@@ -81,8 +83,9 @@ func TestModulesAgainstTheLockFile(t *testing.T) {
 	} {
 		for version, differs := range map[string]bool{"1.0.0": false, "2.0.0": true} {
 			p := Project{Root: t.TempDir()}
-			fill(t, p.Root, map[string]string{"package.json": `{"dependencies": {"a": "*"}}`, "node_modules/a/package.json": `{"version": "1.0.0"}`,
-				c.lock: strings.Replace(c.text, "V", version, 1), c.record: c.installed})
+			fill(t, p.Root, map[string]string{"package.json": `{"dependencies": {"a": "*"}}`,
+				"node_modules/a/package.json": `{"version": "1.0.0"}`,
+				c.lock:                        strings.Replace(c.text, "V", version, 1), c.record: c.installed})
 			if why, _ := p.CheckModules(); (why != "") != differs {
 				t.Errorf("%s with %s: got %q", c.record, version, why)
 			}

@@ -139,7 +139,8 @@ func TestNearestLockFileCounts(t *testing.T) {
 	top := folderWith(t, "pnpm-workspace.yaml", "pnpm-lock.yaml", "a/yarn.lock", "a/node_modules/x", "b/x", "c/npm-shrinkwrap.json")
 	for dir, want := range map[string]string{"/a": top + "/a", "/b": top, "/c": top + "/c"} {
 		p := Project{Root: top + dir, Apps: []spec.App{{Dir: top + dir + "/src"}}}
-		if got := p.FindLockFolders(); p.InstallRoot() != want || !slices.Equal(got, []string{want}) || p.HasPackagesHere() != (dir == "/a") {
+		if got := p.FindLockFolders(); p.InstallRoot() != want || !slices.Equal(got, []string{want}) ||
+			p.HasPackagesHere() != (dir == "/a") {
 			t.Errorf("%s: got %s, %q, modules %v; want %s", dir, p.InstallRoot(), got, p.HasPackagesHere(), want)
 		}
 	}

@@ -36,7 +36,8 @@ func hasLockFile(dir string) bool { return len(listLockFiles(dir)) > 0 }
 
 // InstallRoot is the folder that holds the project's packages: its own, or the top of its workspace.
 func (p *Project) InstallRoot() string {
-	if top := workspaceOf(p.Root); top != "" && !hasLockFile(p.Root) && (hasLockFile(top) || !exists(filepath.Join(p.Root, "node_modules"))) {
+	if top := workspaceOf(p.Root); top != "" && !hasLockFile(p.Root) &&
+		(hasLockFile(top) || !exists(filepath.Join(p.Root, "node_modules"))) {
 		return top
 	}
 	return p.Root

@@ -46,7 +46,8 @@ var allFrameworks = []framework{
 		"server/api/who.get.ts": "export default defineEventHandler(() => ({ node: process.env.MESHNODE_NODE, pid: process.pid, version: 'VERSION' }));\n",
 		"package.json":          `{"name": "nuxt-app", "type": "module"}`,
 	}},
-	{name: "remix", install: "react-router@7 @react-router/dev@7 @react-router/node@7 @react-router/serve@7 react@19 react-dom@19 isbot@5 vite@6", build: "npm run build", deploy: []string{"."},
+	{name: "remix", install: "react-router@7.9.6 @react-router/dev@7.9.6 @react-router/node@7.9.6 @react-router/serve@7.9.6 react@19 " +
+		"react-dom@19 isbot@5 vite@6", build: "npm run build", deploy: []string{"."},
 		needs: "build/server/index.js", files: map[string]string{
 			"app/root.jsx":      "import { Outlet, Scripts } from 'react-router';\nexport default () => <html><body><Outlet /><Scripts /></body></html>;\n",
 			"app/routes.js":     "import { index, route } from '@react-router/dev/routes';\nexport default [index('home.jsx'), route('api/who', 'who.js')];\n",

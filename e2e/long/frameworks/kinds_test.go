@@ -26,10 +26,11 @@ type kind struct {
 
 const (
 	lockWithNPM = "npm install --package-lock-only --ignore-scripts --no-audit --no-fund"
-	nextApp     = "npx -y create-next-app@15 app --js --app --empty --no-eslint --no-tailwind --no-src-dir --no-turbopack --yes --skip-install"
-	express     = "require('express')().get('/', (q, r) => r.send('first-text')).listen(process.env.PORT)"
-	htmlPage    = "<h1>first-text</h1>"
-	reactPage   = "export default function Page() { return <h1>first-text</h1> }"
+	nextApp     = "npx -y create-next-app@15 app --js --app --empty --no-eslint --no-tailwind --no-src-dir --no-turbopack --yes " +
+		"--skip-install"
+	express   = "require('express')().get('/', (q, r) => r.send('first-text')).listen(process.env.PORT)"
+	htmlPage  = "<h1>first-text</h1>"
+	reactPage = "export default function Page() { return <h1>first-text</h1> }"
 )
 
 // withPackages makes a project of packages, for frameworks whose generators download their templates from elsewhere than npm.
@@ -65,7 +66,8 @@ func listKinds() []kind {
 		{name: "next-standalone", make: nextApp, files: next("'standalone'"), says: "Next.js"},
 		{name: "next-export", make: nextApp, files: next("'export'"), says: "the files in out"},
 		{name: "nuxt", make: withPackages(`"build": "nuxt build", "postinstall": "nuxt prepare"`, "nuxt@3"), says: ".output/server",
-			files: map[string]string{"app.vue": "<template>" + htmlPage + "</template>", "nuxt.config.ts": "export default { telemetry: false }"}},
+			files: map[string]string{"app.vue": "<template>" + htmlPage + "</template>",
+				"nuxt.config.ts": "export default { telemetry: false }"}},
 		{name: "sveltekit", says: "build/index.js", files: map[string]string{"src/routes/+page.svelte": htmlPage},
 			make: "npx -y sv@0.9 create app --template minimal --no-types --no-add-ons --no-install && cd app && " +
 				"sed -i s/adapter-auto/adapter-node/ svelte.config.js && " + lockWithNPM + " -D @sveltejs/adapter-node@5"},
@@ -73,10 +75,12 @@ func listKinds() []kind {
 			files: map[string]string{"src/pages/index.astro": htmlPage}},
 		{name: "astro-node", make: withPackages(`"build": "astro build"`, "astro@5 @astrojs/node@9"), says: "entry.mjs",
 			files: map[string]string{"src/pages/index.astro": htmlPage,
-				"astro.config.mjs": "import node from '@astrojs/node'\nexport default { output: 'server', adapter: node({ mode: 'standalone' }) }"}},
+				"astro.config.mjs": "import node from '@astrojs/node'\nexport default { output: 'server', adapter: node({ mode: " +
+					"'standalone' }) }"}},
 		{name: "react-router", says: "React Router", make: withPackages(
 			`"build": "react-router build", "start": "react-router-serve ./build/server/index.js"`,
-			"react-router@7 @react-router/dev@7 @react-router/node@7 @react-router/serve@7 react@19 react-dom@19 isbot@5 vite@6"),
+			"react-router@7.9.6 @react-router/dev@7.9.6 @react-router/node@7.9.6 @react-router/serve@7.9.6 react@19 react-dom@19 "+
+				"isbot@5 vite@6"),
 			files: map[string]string{"app/root.jsx": reactPage, "app/routes.js": "export default []",
 				"vite.config.js": "import { reactRouter } from '@react-router/dev/vite'\nexport default { plugins: [reactRouter()] }"}},
 		{name: "nest", says: "NestJS", make: "npx -y @nestjs/cli@11 new app --skip-install --skip-git -p npm && " +

@@ -84,10 +84,11 @@ func choose(all []release, ranges []string) string {
 	bestIsLTS := false
 	for _, r := range all {
 		v, err := semver.StrictNewVersion(strings.TrimPrefix(r.Version, "v"))
-		if err != nil || v.Prerelease() != "" || !slices.Contains(r.Files, platform()) || slices.ContainsFunc(ranges, func(text string) bool {
-			wanted, err := semver.NewConstraint(text)
-			return err != nil || !wanted.Check(v)
-		}) {
+		if err != nil || v.Prerelease() != "" || !slices.Contains(r.Files, platform()) ||
+			slices.ContainsFunc(ranges, func(text string) bool {
+				wanted, err := semver.NewConstraint(text)
+				return err != nil || !wanted.Check(v)
+			}) {
 			continue
 		}
 		if _, isLTS := r.LTS.(string); best == nil || isLTS && !bestIsLTS || isLTS == bestIsLTS && v.GreaterThan(best) {

@@ -171,7 +171,8 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 		return api.BuildResult{}, err
 	}
 	b.space.state.Built = key
-	b.space.state.Result = api.BuildResult{Name: made.Name.String(), Files: made.Files, Bytes: made.Bytes, Notes: append(b.notes, made.Notes...),
+	b.space.state.Result = api.BuildResult{Name: made.Name.String(), Files: made.Files, Bytes: made.Bytes,
+		Notes: append(b.notes, made.Notes...),
 		Nodes: made.Nodes, Loaders: made.Loaders}
 	return b.space.state.Result, b.space.saveState()
 }
@@ -207,7 +208,8 @@ func (b *build) makeFiles(ctx context.Context) error {
 func (b *build) identify() string {
 	r := b.request
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", [][]string{{r.App.Bundle.Name, r.App.Bundle.Build, r.App.Process.User, r.App.Process.Group,
-		b.identifyNode()}, r.Tools, r.Outputs, b.notes, r.Installs, r.Builds, r.Ignore, slices.DeleteFunc(slices.Clone(b.env), isOfOneRun)}))
+		b.identifyNode()}, r.Tools, r.Outputs, b.notes, r.Installs, r.Builds, r.Ignore,
+		slices.DeleteFunc(slices.Clone(b.env), isOfOneRun)}))
 	return hex.EncodeToString(sum[:])
 }
 

@@ -118,7 +118,8 @@ func chooseManager(dir string) manager {
 		m.release = "pnpm@" + version
 		return m
 	}
-	m := manager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive --ignore-engines"}
+	m := manager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive " +
+		"--ignore-engines"}
 	if !m.pinned {
 		version = ""
 	}

@@ -22,7 +22,8 @@ func (b *build) chooseNode(ctx context.Context) {
 	if len(ranges) == 0 {
 		return
 	}
-	mirror := nodejs.Mirror{URL: b.o.Cluster.State().Setting(spec.SettingNodeMirror), Cache: filepath.Join(b.o.Folder, buildsFolder, nodeArchives)}
+	mirror := nodejs.Mirror{URL: b.o.Cluster.State().Setting(spec.SettingNodeMirror),
+		Cache: filepath.Join(b.o.Folder, buildsFolder, nodeArchives)}
 	err := fmt.Errorf("%s is %s", spec.SettingNodeMirror, spec.NoMirror)
 	if mirror.URL != spec.NoMirror {
 		b.node, err = mirror.Fetch(ctx, ranges)
