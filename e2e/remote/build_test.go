@@ -170,7 +170,7 @@ func TestUnbuiltProjects(t *testing.T) {
 	m.Write("node_modules/mac/mac.node", machO)
 	m.Write("../spa/node_modules/mac/mac.node", machO)
 
-	m.expect("cd apps/api; meshnode deploy -settle 0", 0, "so h1 installs and builds", "packages/text: npm run build")
+	m.expect("meshnode deploy apps/api -settle 0", 0, "so h1 installs and builds", "packages/text: npm run build")
 	m.expectAnswer(l, m.N, "built")
 	m.expect("cd ../spa; meshnode deploy", 1, "-root dist")
 	m.expect("cd ../spa; meshnode deploy -settle 0 -host spa.test -tls off -root dist -spa", 0)

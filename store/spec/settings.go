@@ -116,9 +116,7 @@ func NormalSetting(key, value string) (string, error) {
 			return "", fmt.Errorf("%s: %q is no address like ops@example.com", key, clip(value))
 		}
 	case SettingNodeMirror:
-		if value != "" && value != NoMirror && (len(value) > 512 || !settingCA.MatchString(strings.Replace(value, "http:", "https:", 1))) {
-			return "", fmt.Errorf("%s: %q is neither an address like %s nor %s", key, clip(value), defaults()[key], NoMirror)
-		}
+		return normalNodeMirror(value)
 	case SettingAddress:
 		return normalFloatingAddresses(value)
 	case SettingTargetLoad:
@@ -134,6 +132,17 @@ func NormalSetting(key, value string) (string, error) {
 	}
 	if value == defaults()[key] {
 		return "", nil
+	}
+	return value, nil
+}
+
+func normalNodeMirror(value string) (string, error) {
+	usual := defaults()[SettingNodeMirror]
+	switch {
+	case value == "" || value == usual:
+		return "", nil
+	case value != NoMirror && (len(value) > 512 || !settingCA.MatchString(strings.Replace(value, "http:", "https:", 1))):
+		return "", fmt.Errorf("%s: %q is neither an address like %s nor %s", SettingNodeMirror, clip(value), usual, NoMirror)
 	}
 	return value, nil
 }

@@ -185,33 +185,12 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 	if known {
 		f.server.recall(old, from.BuildOn)
 	}
-	f.server.unbuilt = m.Scripts["build"] != ""
-	var recipe kinds.Recipe
-	byTable := word == "" && in.after == nil && !f.app.Connects() && (!known || from.Kind != "")
-	if byTable {
-		if recipe, _ = kinds.Detect(c.dir, true); recipe.Build != "" && f.build == nil && old.Bundle.Build == "" {
-			f.build = &recipe.Build
-		}
-	}
-	if err := f.buildForScript(ctx, c, client, p, old); err != nil {
+	recipe, err := f.chooseScript(ctx, c, client, p, scriptChoice{m, input{args: []string{word}, after: in.after}, old, from})
+	if err != nil {
 		return err
 	}
-	if byTable {
-		if recipe, err = f.chooseRecipe(c, p, old); err != nil {
-			return err
-		}
-		word, in.after = recipe.Script, append([]string{}, recipe.Args...)
-		if old.Serves() && word != "" {
-			old.Mode, old.Web.Root, old.Workers = spec.ModeAuto, "", 0
-		}
-	} else if word == "" && in.after == nil {
-		if word, in.after, err = f.started(c, p, m, old, from.Start); err != nil {
-			return err
-		}
-	}
-	if word != "" && !strings.Contains(word, " ") && f.build == nil && project.IsBuilt(ctx, c.dir, c.path(word), c.environ) ||
-		byTable && project.HasBuildScript(c.dir) {
-		f.app.Servers.Unbuilt = true // whether a build can make it is checked once all apps are known
+	if word, in.after = recipe.Script, recipe.Args; old.Serves() && recipe.Kind != "" && word != "" {
+		old.Mode, old.Web.Root, old.Workers = spec.ModeAuto, "", 0
 	}
 	flags := f.app
 	if known {

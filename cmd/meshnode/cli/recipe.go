@@ -37,6 +37,42 @@ func (f *deployFlags) findWorkspaceApp(ctx context.Context, c *console, client *
 	return dir, nil
 }
 
+// scriptChoice is what decides the script of a folder without an app file.
+type scriptChoice struct {
+	manifest project.Manifest
+	typed    input
+	old      spec.App // zero if the app is new
+	from     api.Description
+}
+
+// chooseScript runs the build command, and returns what runs: as typed, by the table of kinds, or as before. Nil arguments stay as they
+// were.
+func (f *deployFlags) chooseScript(ctx context.Context, c *console, client *api.Client, p *project.Project, s scriptChoice) (
+	r kinds.Recipe, err error,
+) {
+	r = kinds.Recipe{Script: s.typed.args[0], Args: s.typed.after}
+	isTyped := r.Script != "" || r.Args != nil
+	byTable := !isTyped && !f.app.Connects() && (s.old.Name == "" || s.from.Kind != "")
+	if early, _ := kinds.Detect(c.dir, true); byTable && early.Build != "" && f.build == nil && s.old.Bundle.Build == "" {
+		f.build = &early.Build
+	}
+	f.server.unbuilt = s.manifest.Scripts["build"] != ""
+	if err := f.buildForScript(ctx, c, client, p, s.old); err != nil {
+		return r, err
+	}
+	if byTable {
+		r, err = f.chooseRecipe(c, p, s.old)
+		r.Args = append([]string{}, r.Args...)
+	} else if !isTyped {
+		r.Script, r.Args, err = f.started(c, p, s.manifest, s.old, s.from.Start)
+	}
+	isFile := r.Script != "" && !strings.Contains(r.Script, " ")
+	if isFile && f.build == nil && project.IsBuilt(ctx, c.dir, c.path(r.Script), c.environ) || byTable && project.HasBuildScript(c.dir) {
+		f.app.Servers.Unbuilt = true // whether a build can make it is checked once all apps are known
+	}
+	return r, err
+}
+
 // chooseRecipe asks the table of kinds what a folder runs, and sets the flags that follow from that. -root goes before a static site's.
 func (f *deployFlags) chooseRecipe(c *console, p *project.Project, old spec.App) (kinds.Recipe, error) {
 	r, err := kinds.Detect(c.dir, f.id.cluster.Recording)

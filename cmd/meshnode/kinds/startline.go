@@ -12,8 +12,9 @@ import (
 
 var (
 	devServer = regexp.MustCompile(`(^|[ /])(vite( (dev|serve|preview)\b| -|$)|(astro|next|nuxt|nuxi|react-router|remix) (dev|preview)\b|` +
-		`(nuxt|next)$|(react-scripts|craco|nest|docusaurus) start\b|(ng|vue-cli-service|webpack) serve\b|webpack-dev-server|gatsby develop|` +
-		`eleventy .*--serve|parcel( serve)?( \S+\.html|$)|nodemon |ts-node-dev |tsx watch |(node|bun|bun run) --(watch|hot))`)
+		`(nuxt|next)$|(react-scripts|craco|nest|docusaurus) start\b|(ng|vue-cli-service|webpack) serve\b|webpack-dev-server|` +
+		`gatsby develop|eleventy .*--serve|parcel( serve)?( \S+\.html|$)|` +
+		`nodemon |ts-node-dev |tsx watch |(node|bun|bun run) --(watch|hot))`)
 	runsWatchedFile = regexp.MustCompile(`^(?:nodemon|node --watch) ([\w./-]+\.[cm]?js|\./bin/www)$`)
 	passesOn        = regexp.MustCompile(`^(?:npm run|pnpm(?: run)?|yarn(?: run)?|bun run) ([\w:-]+)$`)
 	servesFolder    = regexp.MustCompile(`^(?:npx )?serve((?: -s| --single)?) ([\w.][\w./-]*)((?: -s| --single)?)(?: -[lp] \S+)?$`)

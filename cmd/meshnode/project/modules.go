@@ -69,15 +69,19 @@ func (p *Project) findMissingPackage(top string) string {
 	return ""
 }
 
-// installRecords are the files in which package managers list what they have installed, in words that their lock file has too.
-var installRecords = []struct {
+// installRecord is a file in which a package manager lists what it has installed, in words that its lock file has too.
+type installRecord struct {
 	lock, file string
 	entry      *regexp.Regexp
-}{
-	{"pnpm-lock.yaml", "node_modules/.pnpm/lock.yaml", regexp.MustCompile(`integrity: ([\w+/=-]+)`)},
-	{"yarn.lock", "node_modules/.yarn-integrity", regexp.MustCompile(`": "https?://[^"]*(/[^/"#]+\.tgz)`)},
-	{"yarn.lock", "node_modules/.yarn-state.yml", regexp.MustCompile(`(?m)^("[^"]+@npm:[^"]+"):`)},
-	{"yarn.lock", plugAndPlay, regexp.MustCompile(`\["(npm:\d[^"]*"), \{`)},
+}
+
+func listInstallRecords() []installRecord {
+	return []installRecord{
+		{"pnpm-lock.yaml", "node_modules/.pnpm/lock.yaml", regexp.MustCompile(`integrity: ([\w+/=-]+)`)},
+		{"yarn.lock", "node_modules/.yarn-integrity", regexp.MustCompile(`": "https?://[^"]*(/[^/"#]+\.tgz)`)},
+		{"yarn.lock", "node_modules/.yarn-state.yml", regexp.MustCompile(`(?m)^("[^"]+@npm:[^"]+"):`)},
+		{"yarn.lock", plugAndPlay, regexp.MustCompile(`\["(npm:\d[^"]*"), \{`)},
+	}
 }
 
 var bunPackage = regexp.MustCompile(`(?m)^    "([^"]+)": \["([^"]+)@(\d[^"]*)"`)
@@ -94,7 +98,7 @@ func compareWithLock(dir string) (why string) {
 }
 
 func differsFromLock(dir, name, lock string) bool {
-	for _, record := range installRecords {
+	for _, record := range listInstallRecords() {
 		if record.lock == name && slices.ContainsFunc(record.entry.FindAllStringSubmatch(ReadText(dir, record.file), -1),
 			func(entry []string) bool { return !strings.Contains(lock, entry[1]) }) {
 			return true

@@ -13,9 +13,11 @@ import (
 	"meshnode/store/spec"
 )
 
-// longTermLines are the names that .nvmrc may have for versions: see CODENAMES.md of the repository nodejs/Release.
-var longTermLines = map[string]string{"lts/fermium": "14", "lts/gallium": "16", "lts/hydrogen": "18", "lts/iron": "20", "lts/jod": "22",
-	"lts/krypton": "24"}
+// resolveCodename returns the version for a name that .nvmrc may have: see CODENAMES.md of the repository nodejs/Release.
+func resolveCodename(name string) string {
+	return map[string]string{"lts/fermium": "14", "lts/gallium": "16", "lts/hydrogen": "18", "lts/iron": "20", "lts/jod": "22",
+		"lts/krypton": "24"}[name]
+}
 
 // ListNodeRanges returns the versions of Node.js that the project asks for, the most important first. It is empty if the project brings
 // its Node.js, or names one by its path.
@@ -33,7 +35,7 @@ func (p *Project) ListNodeRanges() (ranges []string) {
 	for _, dir := range dirs {
 		for line := range strings.Lines(ReadText(dir, ".nvmrc", ".node-version")) {
 			line, _, _ = strings.Cut(strings.ToLower(line), "#")
-			ranges = append(ranges, strings.TrimSpace(line), longTermLines[strings.TrimSpace(line)])
+			ranges = append(ranges, strings.TrimSpace(line), resolveCodename(strings.TrimSpace(line)))
 		}
 	}
 	return slices.Compact(slices.DeleteFunc(ranges, func(text string) bool {

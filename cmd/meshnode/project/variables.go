@@ -66,8 +66,9 @@ func needsPort(app spec.App) bool {
 
 var (
 	publicVariable = regexp.MustCompile(`^(VITE|REACT_APP|VUE_APP|GATSBY)_|(^|_)PUBLIC_`)
-	plainBuild     = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|(?:npm|pnpm|yarn|bun)(?: run)? (build[\w:-]*)) *$`)
-	usesDatabase   = regexp.MustCompile(`(?i)test|mocha|jest|check\b|\bci\b|migrat|seed|\bdb\b`)
+	plainBuild     = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|` +
+		`(?:npm|pnpm|yarn|bun)(?: run)? (build[\w:-]*)) *$`)
+	usesDatabase = regexp.MustCompile(`(?i)test|mocha|jest|check\b|\bci\b|migrat|seed|\bdb\b`)
 )
 
 // IsPublic reports whether bundlers write a variable into the pages.

@@ -8,9 +8,10 @@ import (
 var (
 	// simpleCommand matches the commands of a shell line. Its group is what follows the shell's own words.
 	simpleCommand  = regexp.MustCompile(`\s*(?:(?:if|then|elif|else|while|until|do|!|\{)\s+)*([^;&|()\n]+)`)
-	installCommand = regexp.MustCompile(`\b(npm (ci|install|i)|pnpm (install|i)|(yarn|bun) install)( +-\S+)*["' ]*$|^yarn( +--[a-z-]+lockfile| +--immutable)* *$`)
-	changesFolder  = regexp.MustCompile(`(^|["' ])(cd|pushd) `)
-	otherFolder    = regexp.MustCompile(` (--(prefix|cwd|dir|filter|workspace|global)\b|-[CFwg]\b)`)
+	installCommand = regexp.MustCompile(`\b(npm (ci|install|i)|pnpm (install|i)|(yarn|bun) install)( +-\S+)*["' ]*$|` +
+		`^yarn( +--[a-z-]+lockfile| +--immutable)* *$`)
+	changesFolder = regexp.MustCompile(`(^|["' ])(cd|pushd) `)
+	otherFolder   = regexp.MustCompile(` (--(prefix|cwd|dir|filter|workspace|global)\b|-[CFwg]\b)`)
 )
 
 // InstallsOwnFolder reports whether a build command installs the packages of the folder in which it begins.
