@@ -42,7 +42,7 @@ type Spec struct {
 	Dir       string   // Dir is the absolute working directory.
 	Env       []string // Env holds "KEY=value", laid over the node's own environment.
 	Tools     []string // Tools are folders that come first in PATH.
-	Site      bool     // Site: clients come by a host or a path, so only a fixed port counts as listening.
+	Site      bool     // Site: it is deployed for a host or a path, so only a fixed port counts as listening.
 	Mode      Mode
 	Port      int  // Port is the value of PORT in mode cluster; 0 leaves it unset.
 	Serves    bool // Serves is set when clients are known to reach the app, in mode cluster by its host: the worker must listen.

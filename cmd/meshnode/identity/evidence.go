@@ -120,8 +120,10 @@ func (c Claim) mayBeNeighbor(p api.Project, e evidence) bool {
 		return false
 	}
 	namesOther := c.Source.Package != "" && !p.Source.Origins.SharesName(spec.Origins{c.Source.Package})
+	byFlag := func(a api.Outline) bool { return a.HostsByFlag }
+	overridesFile := slices.ContainsFunc(c.Apps, byFlag) && !slices.ContainsFunc(p.Apps, byFlag) // so the file may still have the same
 	return p.Recorded && c.Source.File != p.Source.File ||
-		!e.sameRepository && !e.samePackage && (namesOther || slices.ContainsFunc(p.Apps, hasState))
+		!e.sameRepository && !e.samePackage && (namesOther || !overridesFile && slices.ContainsFunc(p.Apps, hasState))
 }
 
 // mayHaveMoved is for a project without a record that has exactly the folder's apps, while its repository or its hosts differ, not both.
