@@ -296,7 +296,7 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 			}
 		}
 	}
-	isSite := len(d.App.Web.Hosts)+len(d.App.Web.Paths) > 0
+	isSite := d.App.Web.IsSite()
 	d.Warnings = slices.DeleteFunc(appFindings(all, c.cluster.State(), []api.AppStatus{d.Status}), func(w api.Warning) bool {
 		return w.App != app && (w.App != "" || !w.Sites || !isSite)
 	})

@@ -15,7 +15,7 @@ import (
 // leavesPort reports whether a site does without a port that its workers listen on.
 func (r *routes) leavesPort(c *spec.Cluster, name string, port int) bool {
 	app := c.Apps.Named(name)
-	switch isSite := len(app.Web.Hosts)+len(app.Web.Paths) > 0 && (app.Web.HTTP() || app.Web.TLS == spec.TLSPassthrough); {
+	switch isSite := app.Web.IsSite() && (app.Web.HTTP() || app.Web.TLS == spec.TLSPassthrough); {
 	case !isSite || hasPort(app.Listen, port):
 		return false
 	case app.IsStaged(): // production's clients must never reach it, also while production is stopped

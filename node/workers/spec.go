@@ -44,8 +44,8 @@ func workerSpec(app spec.App) supervisor.Spec {
 	}
 	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = app.Order == spec.OrderStopFirst, settled, strict
 	// A Node app that never listened may be one that serves nobody, such as a consumer of a queue.
-	site := len(app.Web.Hosts)+len(app.Web.Paths) > 0 || app.Web.HTTP()
-	s.Serves, s.Site = s.Serves || site, !app.Bundle.IsZero() && len(app.Web.Hosts)+len(app.Web.Paths) > 0
+	site := app.Web.IsSite() || app.Web.HTTP()
+	s.Serves, s.Site = s.Serves || site, !app.Bundle.IsZero() && app.Web.IsSite()
 	s.Undecided = app.Mode == spec.ModeAuto && mode == supervisor.ModeCluster && len(app.Listen)+len(app.Learned) == 0 && !site
 	if mode == supervisor.ModeCluster {
 		s.Clients = spec.Streams(slices.Concat(app.Listen, app.Learned))

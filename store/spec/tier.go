@@ -19,7 +19,7 @@ const (
 func (a App) Tier() Tier {
 	all := slices.Concat(a.Listen, a.Learned)
 	switch {
-	case len(a.Web.Hosts)+len(a.Web.Paths) > 0 || len(all) == 0:
+	case a.Web.IsSite() || len(all) == 0:
 		return TierFront
 	case a.Service.Connect != "" || a.Service.IsBuiltIn() || slices.ContainsFunc(Streams(a.Listen), hasServicePort):
 		return TierData

@@ -226,3 +226,6 @@ func (w Web) OfRequests() (out []string) {
 	}
 	return append(out, w.RuleKeys()...)
 }
+
+// IsSite reports whether clients reach the app by a host or a path.
+func (w Web) IsSite() bool { return len(w.Hosts)+len(w.Paths) > 0 }

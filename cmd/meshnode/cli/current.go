@@ -44,10 +44,11 @@ func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.P
 	}
 	modules, absent := p.CheckModules()
 	install = modules != "" || !p.HasPackagesHere()
+	missing := p.FindMissing()
 	if !p.HasBuild() {
-		if p.IsStatic() && p.FindMissing() == "" {
+		if p.IsStatic() && missing == "" {
 			return "", false
-		} else if missing := p.FindMissing(); install && strings.Contains(missing, "/node_modules/") {
+		} else if install && strings.Contains(missing, "/node_modules/") {
 			modules = cmp.Or(modules, "there is no node_modules here")
 		}
 		return modules, install
@@ -58,7 +59,7 @@ func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.P
 	})
 	output := p.CheckOutput(ctx, c.environ, wasSent)
 	stale, found := cmp.Or(output.Stale, findOtherVariables(c, p, output, wasSent)), !output.Time.IsZero()
-	switch missing := p.FindMissing(); {
+	switch {
 	case missing != "":
 		return cmp.Or(modules, "there is no "+strings.TrimPrefix(missing, p.Root+"/")+" here"), install
 	case stale != "":

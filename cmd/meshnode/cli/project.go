@@ -300,8 +300,8 @@ func fromHere(ctx context.Context, c *console, client *api.Client, guess, script
 		return guess, err
 	}
 	found, err := project.DeployedFrom(ctx, client, names, project.Origin(c.dir), script)
-	for i := range found { // the lines of a Procfile stand for their main app
-		for _, suffix := range listProcessSuffixes(c.dir) {
+	for _, suffix := range listProcessSuffixes(c.dir) { // the lines of a Procfile stand for their main app
+		for i := range found {
 			found[i] = strings.TrimSuffix(found[i], suffix)
 		}
 	}

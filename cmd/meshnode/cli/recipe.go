@@ -53,8 +53,10 @@ func (f *deployFlags) chooseScript(ctx context.Context, c *console, client *api.
 	r = kinds.Recipe{Script: s.typed.args[0], Args: s.typed.after}
 	isTyped := r.Script != "" || r.Args != nil
 	byTable := !isTyped && !f.app.Connects() && (s.old.Name == "" || s.from.Kind != "")
-	if early, _ := kinds.Detect(c.dir, true); byTable && early.Build != "" && f.build == nil && s.old.Bundle.Build == "" {
-		f.build = &early.Build
+	if byTable && f.build == nil && s.old.Bundle.Build == "" {
+		if early, _ := kinds.Detect(c.dir, true); early.Build != "" { // chooseRecipe reports the error
+			f.build = &early.Build
+		}
 	}
 	f.server.unbuilt = s.manifest.Scripts["build"] != ""
 	if err := f.buildForScript(ctx, c, client, p, s.old); err != nil {
@@ -154,10 +156,10 @@ func (f *deployFlags) addProcesses(ctx context.Context, c *console, client *api.
 		}
 		flags := appfile.NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 		flags.Servers = f.app.Servers
-		if p.Have[name] = old; known {
+		if known {
+			p.Have[name] = old
 			flags, err = flags.Changing(p.Localize(old))
 		} else {
-			delete(p.Have, name)
 			c.say("%s runs the line %s of the Procfile", name, process.Name)
 			err = errors.Join(flags.Assume("name", name), flags.Assume("total", "1"),
 				flags.Assume("no-autorestart", strconv.FormatBool(process.IsStep())))

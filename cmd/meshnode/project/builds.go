@@ -14,9 +14,11 @@ import (
 )
 
 // HasBuildScript reports whether the package.json in a folder can build it.
-func HasBuildScript(dir string) bool {
+func HasBuildScript(dir string) bool { return findBuildScript(dir) != "" }
+
+func findBuildScript(dir string) string {
 	m, _ := ReadManifest(dir) // it need not be a project of Node.js
-	return shellline.BuildScript(m.Scripts, regular(filepath.Join(dir, "Procfile"))) != ""
+	return shellline.BuildScript(m.Scripts, regular(filepath.Join(dir, "Procfile")))
 }
 
 // findBuilds returns the folders whose script "build" runs, in their order. That of the project in own stands for those of its apps.

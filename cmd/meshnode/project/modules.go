@@ -12,14 +12,13 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
-	"meshnode/node/config/shellline"
 )
 
 // CheckModules says why the installed packages are not those that the project names; empty if they are. Packages for development and
 // optional ones may be missing. absent is true if none are installed at all.
 func (p *Project) CheckModules() (why string, absent bool) {
 	for _, dir := range p.FindInstallFolders() {
-		if !exists(filepath.Join(dir, "node_modules")) && !exists(filepath.Join(dir, plugAndPlay)) {
+		if lacksInstall(dir) {
 			if p.needsPackages(dir) {
 				return "there is no node_modules here", true
 			}
@@ -32,9 +31,11 @@ func (p *Project) CheckModules() (why string, absent bool) {
 
 // HasPackagesHere reports whether an install has run on this machine, or none is needed.
 func (p *Project) HasPackagesHere() bool {
-	return !slices.ContainsFunc(p.FindInstallFolders(), func(dir string) bool {
-		return !exists(filepath.Join(dir, "node_modules")) && !exists(filepath.Join(dir, plugAndPlay))
-	})
+	return !slices.ContainsFunc(p.FindInstallFolders(), lacksInstall)
+}
+
+func lacksInstall(dir string) bool {
+	return !exists(filepath.Join(dir, "node_modules")) && !exists(filepath.Join(dir, plugAndPlay))
 }
 
 // needsPackages reports whether a package that is installed in a folder needs others to run.
@@ -163,8 +164,7 @@ func (p *Project) InstallAndBuild(install bool) string {
 	whole := Project{Root: p.InstallRoot(), Apps: p.Apps}
 	whole.Within = strings.TrimPrefix(strings.TrimPrefix(own, whole.Root), "/")
 	for _, dir := range whole.findBuilds(own, folders) {
-		m, _ := ReadManifest(dir)
-		add(dir, manager+" run "+shellline.BuildScript(m.Scripts, regular(filepath.Join(dir, "Procfile"))))
+		add(dir, manager+" run "+findBuildScript(dir))
 	}
 	return strings.Join(lines, " && ")
 }

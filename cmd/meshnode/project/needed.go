@@ -27,7 +27,7 @@ func (p *Project) ListNeeded() (paths []string) {
 		switch {
 		case app.Serves():
 			script = app.Command[len(app.Command)-1]
-		case slices.Equal(app.Command[:min(2, len(app.Command))], []string{"next", "start"}) && len(app.Command) == 2:
+		case slices.Equal(app.Command, []string{"next", "start"}):
 			if !strings.Contains(ReadText(app.Dir, "next.config.js", "next.config.mjs", "next.config.ts"), "distDir") {
 				script = filepath.Join(app.Dir, ".next/BUILD_ID")
 			}

@@ -61,7 +61,7 @@ func needsPort(app spec.App) bool {
 	if slices.Contains(app.Command, "start") {
 		text += m.Scripts["start"] + "\n" + ReadText(app.Dir, strings.Fields(m.Scripts["start"])...)
 	}
-	return !hasOwnPort.MatchString(text) && (len(app.Web.Hosts)+len(app.Web.Paths) > 0 || readsPort.MatchString(text))
+	return !hasOwnPort.MatchString(text) && (app.Web.IsSite() || readsPort.MatchString(text))
 }
 
 var (

@@ -47,7 +47,7 @@ func Compare(old, app spec.App) Change {
 		}
 		return c
 	}
-	if app.Bundle.By = old.Bundle.By; old.Bundle.Name == app.Bundle.Name { // the same files, whoever has deployed them
+	if app.Bundle.By = old.Bundle.By; old.Bundle.Name == app.Bundle.Name { // the same files, also from another operator
 		app.Bundle.Revision = old.Bundle.Revision
 	}
 	c.Differences = Diff(old, app)

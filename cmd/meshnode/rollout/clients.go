@@ -48,7 +48,7 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, tell bool) erro
 // another one, or fails: what it asked for counts only where no worker runs.
 func findClosedPorts(d api.Description, nodes []api.NodeProgress) (why []string, everywhere bool) {
 	everywhere = true
-	isSite := len(d.App.Web.Hosts)+len(d.App.Web.Paths) > 0 // many sites listen on 3000, and their clients come by the host
+	isSite := d.App.Web.IsSite() // many sites listen on 3000, and their clients come by the host
 	for _, n := range nodes {
 		i := slices.IndexFunc(d.Listeners, func(l api.Listener) bool {
 			return l.Node == n.Node && l.State == api.ListenerFailed && (!l.Learned || n.Want == 0 && !isSite)
@@ -67,7 +67,7 @@ func describeAccess(d api.Description) string {
 	addrs := d.App.Addresses()
 	switch {
 	// clients come by the ports of all sites
-	case (len(addrs) == 0 || d.App.Web.OwnPortClosed) && len(d.App.Web.Hosts)+len(d.App.Web.Paths) > 0:
+	case (len(addrs) == 0 || d.App.Web.OwnPortClosed) && d.App.Web.IsSite():
 		return ""
 	case len(addrs) == 0 && appfile.StartsNode(d.App.Command):
 		return "it listens on no port"

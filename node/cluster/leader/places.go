@@ -109,7 +109,7 @@ func (p *placer) places(ctx context.Context, app spec.App, busy map[string]int) 
 		return placed, true
 	}
 	hasFiles := len(app.Bundle.SharedPaths) > 0
-	if time.Since(p.asked) >= askAllEvery || hasFiles && p.dataAt < app.Modified { // who takes no workers is not gossiped
+	if time.Since(p.asked) >= askAllEvery || hasFiles && p.dataAt < app.Modified { // gossip omits -no-workers
 		if p.dataAt = 0; hasFiles {
 			p.dataAt = p.store.State().Index
 		}

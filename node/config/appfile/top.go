@@ -57,7 +57,7 @@ func (f *file) checkTop(root value) {
 	}
 }
 
-// checkStray finds the slip of the keyboard in a key that nobody knows, and in a file of our own the key that is in the wrong place.
+// checkStray finds the typing error in an unknown key, and in a file of our own the key that is in the wrong place.
 func (f *file) checkStray(e entry, word string) {
 	top := []Option{{Keys: "apps"}, {Keys: "deploy"}, {Keys: "project"}}
 	at, _ := find(table(new(choices)), word)
