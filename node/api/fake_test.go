@@ -81,7 +81,7 @@ func (f *fake) operators() []Route {
 		by(f, OpRevokeToken, None{}), by(f, OpRotateKey, Rotation{Key: "k"}), by(f, OpSnapshot, Snapshot{Index: 7, State: []byte{0, 255}}),
 		by(f, OpRecovered, Recovery{Node: "a", Running: true}), by(f, OpRecover, Recovery{Node: "a", Voters: 3}),
 		OpBackup.By(f.echo), OpRestoreShared.By(f.echo), by(f, OpRestoreRecords, None{}), by(f, OpDrain, changed()),
-		by(f, OpLeaveMember, None{}),
+		by(f, OpLeaveMember, None{}), by(f, OpProjects, Projects{}), by(f, OpReseal, nil),
 	}
 }
 
