@@ -128,6 +128,9 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 		return err
 	}
 	defer dir.Close()
+	if err := takeDataFolder(s); err != nil {
+		return err
+	}
 	tele, err := telemetry.NewMetrics()
 	if err == nil {
 		tele.IgnorePeer = mesh.IsTemporary
@@ -266,13 +269,14 @@ func (n *Node) openPlane(ctx context.Context) error {
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
 		Changed: n.reportSoon, OnExit: n.insights.AddExit, OnStandby: n.insights.AddStandby,
 		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
-		Deployed: dataplane.Deployed{Located: files.Located, Assets: kept}, Files: files, Primaries: board,
+		Deployed: dataplane.Deployed{Located: files.Located, Rights: files.PrepareRights, Assets: kept}, Files: files, Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified,
 			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
 	if err != nil {
 		return err
 	}
 	n.plane = plane
+	files.Isolation().Begin(plane.Supervisor.ControlGroups(), len(plane.Supervisor.Status()) > 0)
 	n.closeLater(partData, plane.Close)
 	n.closeLater("datagrams", plane.Datagrams.Close)
 	n.closeLater(partShared, plane.CloseShared)
@@ -310,7 +314,7 @@ func (n *Node) newTaskRunner() *tasks.Runner {
 
 // openDelivery opens the files of what is deployed. Who runs what is the workers' to say, which need them first.
 func (n *Node) openDelivery() (*delivery.Delivery, error) {
-	return delivery.Open(delivery.Options{Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Logger: n.log,
+	return delivery.Open(delivery.Options{Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Logger: n.log, Isolation: n.newIsolation(),
 		Config:  n.cluster.State,
 		Sources: func() []bundle.Name { return tasks.ListSources(n.dir.Dir) },
 		Assets:  func() (bundles, chunks []bundle.Name) { return n.workers.Assets.ListNeeded() },

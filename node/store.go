@@ -40,8 +40,9 @@ func (n *Node) openStore(context.Context) error {
 			return n.cluster.Mux.Dial(ctx, mux.Raft, addr)
 		},
 		PeerOf: func(c net.Conn) string { who, _ := mux.PeerOf(c); return who.ID }, May: n.mayRaft,
-		AddrOf: n.cluster.AddrOf, Found: found, LeaderTasks: slices.Concat(n.leader.Tasks(), n.certs.Tasks()),
-		Logger: n.log, Metrics: n.tele.Metrics, OnHeartbeatPause: n.tele.DiscountHeartbeatPause})
+		AddrOf: n.cluster.AddrOf, Found: found, FirstSettings: n.listFirstSettings(),
+		LeaderTasks: slices.Concat(n.leader.Tasks(), n.certs.Tasks()),
+		Logger:      n.log, Metrics: n.tele.Metrics, OnHeartbeatPause: n.tele.DiscountHeartbeatPause})
 	if err != nil {
 		return openError(n.dir, err)
 	}

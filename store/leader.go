@@ -29,6 +29,8 @@ type leadership struct {
 	idle   chan struct{} // closed by run: no task is running, none will
 	quit   chan struct{} // closed: raft is down, stop draining
 	done   chan struct{} // closed by run
+
+	firstSettings map[string]string
 }
 
 func newLeadership(s *Store, tasks []LeaderTask) *leadership {
@@ -117,7 +119,13 @@ func (l *leadership) found(ctx context.Context) {
 	s := l.store
 	id := s.log.Cluster()
 	for id != "" && s.machine.State().ID == "" && ctx.Err() == nil {
-		_, err := s.Apply(ctx, fsm.Command{Found: &fsm.Found{ClusterID: id}})
+		var err error
+		if len(l.firstSettings) > 0 { // before the name, which is what apps wait for
+			_, err = s.Apply(ctx, fsm.Command{Set: &fsm.Set{Values: l.firstSettings}})
+		}
+		if err == nil {
+			_, err = s.Apply(ctx, fsm.Command{Found: &fsm.Found{ClusterID: id}})
+		}
 		if err == nil || errors.Is(err, fsm.ErrConflict) {
 			return
 		}

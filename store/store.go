@@ -52,6 +52,8 @@ type Options struct {
 	AddrOf func(id string) (addr string, ok bool)
 	// Found, when not empty and the folder holds no state, founds a cluster of one server with this identity.
 	Found string
+	// FirstSettings are what a cluster that this server founds has from its beginning.
+	FirstSettings map[string]string
 	// LeaderTasks run while this server leads.
 	LeaderTasks []LeaderTask
 	// OnHeartbeatPause, which may be nil, is told how long a heartbeat to a follower was made to wait, before Raft measures it.
@@ -138,6 +140,7 @@ func newStore(o Options, log *raftlog.Log, d *disk) *Store {
 	s.machine = machine{fsm.New(s.catchUp.publish), s.logger}
 	s.stream = newStream(o, s.meter)
 	s.leader = newLeadership(s, append([]LeaderTask{d.watch}, o.LeaderTasks...))
+	s.leader.firstSettings = o.FirstSettings
 	return s
 }
 

@@ -55,6 +55,7 @@ type Standing struct {
 	NoWorkers bool     `json:"no_workers,omitempty"` // it runs none
 	Drained   bool     `json:"drained,omitempty"`    // meshnode drain has taken its workers away
 	Temporary bool     `json:"temporary,omitempty"`  // it was started with -temporary
+	Isolates  bool     `json:"isolates,omitempty"`   // each project runs as a user of its own there
 	// SharedFolders are the projects of which it has shared files on its disk.
 	SharedFolders []string `json:"shared_folders,omitempty"`
 	Free          *Free    `json:"free,omitempty"` // missing if it does not answer

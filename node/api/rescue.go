@@ -86,6 +86,8 @@ type ServerState struct {
 type Diagnosis struct {
 	Node   string  `json:"node"`   // the node that was asked; empty if none runs here
 	Checks []Check `json:"checks"` // findings first
+	// Advice is what works as it is set up, and could be safer. It does not change the exit code.
+	Advice []Warning `json:"advice,omitempty"`
 }
 
 // Check is one thing that was looked at, on a server or between two.

@@ -9,22 +9,34 @@ import (
 	"meshnode/node/config/secretfile"
 )
 
-// findSecrets returns the files of the folder that hold secret variables or passwords in clear text, by their real paths.
-func (f *folder) findSecrets(known []string) map[string]bool {
-	names := slices.Clone(known)
+// Why a file stays behind, and what to do. The last words lead to the line that uploads it.
+const (
+	hasSecrets    = "it has the values of secret variables or passwords; if the app needs it, move them to a file of their own, or upload them"
+	hasClusterKey = "it has a cluster's key, token or certificate; if the app needs that, pass it by -secret-env, or upload it"
+)
+
+// findSecrets returns the files of the folder that must not be uploaded, by their real paths, each with the reason.
+func (f *folder) findSecrets(known []string) map[string]string {
+	names, found := slices.Clone(known), make(map[string]string)
 	for _, file := range f.files {
-		if !file.Mode.IsRegular() || file.Size > secretfile.SizeLimit(file.Path) || strings.Contains("/"+file.Path, "/node_modules/") {
+		if !file.Mode.IsRegular() || file.Size > secretfile.MaxBytes || strings.Contains("/"+file.Path, "/node_modules/") {
 			continue
 		}
 		name := filepath.Join(f.dir, file.Path)
-		if text, err := readSmall(name); err == nil { // what cannot be read fails when it is packed
+		text, _ := readSmall(name) // what cannot be read fails when it is packed
+		if secretfile.HasClusterKey(text) {
+			found[name] = hasClusterKey
+		} else if secretfile.HasRegistryToken(name, text) {
+			f.notes = append(f.notes, file.Path+" has a registry's token, which the app and every backup get; "+
+				"write ${NPM_TOKEN} there and pass -secret-env NPM_TOKEN, or name the file in "+IgnoreFile)
+		}
+		if file.Size <= secretfile.SizeLimit(file.Path) {
 			names = append(names, secretfile.PlainSecretFiles(name, text, readSmall)...)
 		}
 	}
-	found := make(map[string]bool)
 	for _, name := range names {
 		if target, err := filepath.EvalSymlinks(name); err == nil {
-			found[target] = true
+			found[target] = hasSecrets
 		}
 	}
 	return found
@@ -34,10 +46,10 @@ func (f *folder) findSecrets(known []string) map[string]bool {
 func (f *folder) dropSecrets(known []string) {
 	secrets, kept := f.findSecrets(known), 0
 	for i, file := range f.files {
-		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] && !slices.Contains(f.taken, "!"+file.Path) {
+		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.taken, "!"+file.Path) {
 			f.bytes -= file.Size
-			f.notes = append(f.notes, file.Path+" stays behind: it has the values of secret variables or passwords; "+
-				"if the app needs it, move them to a file of their own, or upload them by the line !"+file.Path+" in "+IgnoreFile)
+			f.notes = append(f.notes, file.Path+" stays behind: "+secrets[filepath.Join(f.dir, file.Path)]+
+				" by the line !"+file.Path+" in "+IgnoreFile)
 			continue
 		}
 		f.files[kept], f.stamps[kept] = file, f.stamps[i]

@@ -41,6 +41,8 @@ func options() []option {
 		{name: "no-workers", usage: "run no workers on this server; it takes connections and passes all on", flag: true, set: yesNo(func(s *Settings) *bool { return &s.NoWorkers })},
 		{name: "temporary", usage: "this server may be shut down at any time; it never votes, and leaves when it stops", flag: true,
 			set: yesNo(func(s *Settings) *bool { return &s.Temporary })},
+		{name: "isolate", usage: "run each project as a user of its own; needs root", flag: true,
+			set: yesNo(func(s *Settings) *bool { return &s.Isolate })},
 		{name: "direct", usage: "`auto|off` Node.js workers accept by themselves while no limit or rule has to be checked (default auto)", set: setDirect},
 		{name: "log-level", usage: "`level` trace, debug, info, warn or error (default info)", set: text(func(s *Settings) *string { return &s.LogLevel })},
 		{name: "log-json", usage: "log as JSON lines", flag: true, set: yesNo(func(s *Settings) *bool { return &s.LogJSON })},

@@ -52,6 +52,7 @@ type Settings struct {
 	NoPreload  bool              // load nothing of ours into Node.js workers
 	Direct     bool              // workers accept by themselves where the kernel can choose among them
 	NoWorkers  bool              // run no workers here: only take connections and pass them on
+	Isolate    bool              // run each project as a user of its own, unless the cluster's setting is off
 	Temporary  bool              // this server may vanish at any moment: it never votes, and holds nothing that exists once
 }
 

@@ -85,6 +85,7 @@ func (c *local) localMember() api.MemberStatus {
 	m := api.MemberStatus{Node: c.cluster.Node, Addr: c.o.Joiner.Addr, Status: "alive", Zone: c.o.Settings.Zone, Tags: c.o.Settings.Tags, Cores: c.o.Cores,
 		Load: c.o.Sampler.Busy(), Connections: int(st.Open) + c.plane.Balancer.Direct(), ForwardedIn: st.ForwardedIn, ForwardedOut: st.ForwardedOut,
 		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.o.Joiner.Started).Seconds(), Standing: api.Standing{NoWorkers: c.o.Settings.NoWorkers}}
+	m.Isolates = c.o.Workers.Files.Isolation().IsOn()
 	m.Temporary = c.cluster.IsTemporary()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true

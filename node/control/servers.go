@@ -1,8 +1,13 @@
 package control
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
+	"os"
+	"slices"
+	"strconv"
 	"strings"
 
 	"meshnode/mesh"
@@ -44,9 +49,12 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 	if err := c.checkFloating(in.Values[spec.SettingAddress]); err != nil {
 		return api.Change{}, err
 	}
-	if _, given := in.Values[spec.SettingNodeMirror]; given && !c.mayRecordProjects(c.gather(ctx, api.Brief())) {
+	if key := fsm.FindNewSetting(in.Values); key != "" && !c.mayRecordProjects(c.gather(ctx, api.Brief())) {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade and start all servers first",
-			"a server is down, or runs an older version of meshnode, which lacks %s", spec.SettingNodeMirror)
+			"a server is down, or runs an older version of meshnode, which lacks %s", key)
+	}
+	if err := c.checkIsolation(in.Values[spec.SettingIsolation]); err != nil {
+		return api.Change{}, err
 	}
 	values := make(map[string]string)
 	for key, value := range in.Values {
@@ -68,6 +76,25 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Set: &fsm.Set{Values: values}})
 	return api.Change{Index: index}, err
+}
+
+// checkIsolation refuses to take an app's files from it. Those of an app that runs in place may be anywhere, so no server can hand them over.
+func (c *overview) checkIsolation(value string) error {
+	if value != spec.IsolationOn || c.o.Workers.Files.Isolation().IsOn() {
+		return nil
+	}
+	var names []string
+	for name, app := range c.cluster.State().Apps.All() {
+		if app.Bundle.IsZero() && !app.Stopped && app.Process.User == "" && !app.Process.ManagesCluster && app.Service.Connect == "" {
+			names = append(names, name)
+		}
+	}
+	if slices.Sort(names); len(names) == 0 {
+		return nil
+	}
+	present := cmp.Or(api.Caller{UID: os.Geteuid()}.Named().User, strconv.Itoa(os.Geteuid()))
+	return api.Errorf(api.CodeConflict, fmt.Sprintf("deploy each, or name its user: meshnode reload %s -user %s", api.Word(names[0]), present),
+		"with a new user, apps that were not deployed could lose access to their files: %s", strings.Join(names, ", "))
 }
 
 // checkFloating refuses a server's own address as a floating one: another server would take it during a reboot.

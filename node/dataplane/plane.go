@@ -25,6 +25,7 @@ import (
 	"meshnode/node/dataplane/files"
 	"meshnode/node/dataplane/primaries"
 	"meshnode/node/host/procfs"
+	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
@@ -62,6 +63,8 @@ type Options struct {
 type Deployed struct {
 	// Located is a text of an app with the paths of its files on this server.
 	Located func(app spec.App, text string) string
+	// Rights are those of an app's user. If it is nil, the node's count.
+	Rights func(spec.App) (*rights.User, error)
 	// Assets are the files of other releases that open pages may ask for; nil = there are none.
 	Assets files.Assets
 }

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -39,6 +40,11 @@ func (b *baggage) pack(p *process, s *slot) error {
 	b.theirs = append(b.theirs, input)
 	if err := b.packOutput(p, s); err != nil {
 		return err
+	}
+	for _, pipe := range b.theirs {
+		if p.User != nil {
+			_ = pipe.Chown(int(p.User.UID), -1) // it is only needed for opening /dev/stdout
+		}
 	}
 	if p.notify, err = newNotifier(p.run, p.User.Number()); err != nil {
 		return err
@@ -166,6 +172,7 @@ func number(c syscall.Conn) int {
 type account struct {
 	keeper.Account
 	name, home string
+	temp       string // only a project's own user has one
 }
 
 // env tells programs who they are.
@@ -173,11 +180,16 @@ func (a *account) env() []string {
 	if a == nil || a.name == "" {
 		return nil
 	}
-	return []string{"USER=" + a.name, "LOGNAME=" + a.name, "HOME=" + a.home}
+	env := []string{"USER=" + a.name, "LOGNAME=" + a.name, "HOME=" + a.home}
+	if a.temp != "" {
+		env = append(env, "TMPDIR="+a.temp)
+	}
+	return env
 }
 
 // accountOf finds the user and group of a worker; nil = the node's own.
 func accountOf(want Account) (*account, error) {
+	want.User = cmp.Or(want.User, want.Project.Name)
 	if want.User == "" && want.Group == "" {
 		return nil, nil
 	}
@@ -207,7 +219,25 @@ func accountOf(want Account) (*account, error) {
 	if os.Getuid() != 0 && (int(a.UID) != os.Getuid() || int(a.GID) != os.Getgid()) {
 		return nil, fmt.Errorf("only a node that runs as root can start workers as user %q, group %q", want.User, want.Group)
 	}
-	return a, nil
+	if os.Getuid() != 0 { // it is the node's own user, which may not even set its own groups
+		return nil, nil
+	}
+	return a, a.joinProject(want.Project)
+}
+
+func (a *account) joinProject(p ProjectUser) error {
+	switch p.Name {
+	case "":
+	case a.name:
+		a.home, a.temp = p.Home, p.Temp
+	default:
+		var project account
+		if err := project.become(p.Name); err != nil {
+			return err
+		}
+		a.Groups = append(a.Groups, project.GID)
+	}
+	return nil
 }
 
 // Owner returns the numbers of the user and group that files of a worker belong to; -1 where those are the node's own.

@@ -69,7 +69,7 @@ func (v *variables) list() []string {
 func appVariables(node []string, spec Spec, user *account, defaults []string) *variables {
 	v := &variables{values: make(map[string]string, len(node)+16)}
 	for _, kv := range node {
-		if !ownVariable(kv) && !filtered(kv, spec.Account.FilterEnv) {
+		if !ownVariable(kv) && !filtered(kv, spec.Account.FilterEnv) && (spec.Account.Project.Name == "" || !namesUserFolder(kv)) {
 			v.setAll([]string{kv})
 		}
 	}
@@ -123,6 +123,12 @@ func (o *Options) preloads(p *process) bool {
 	const locked = "--experimental-permission"
 	options := slices.ContainsFunc(p.spec.Env, func(kv string) bool { return strings.HasPrefix(kv, "NODE_OPTIONS=") && strings.Contains(kv, locked) })
 	return o.Preload != "" && !options && !slices.Contains(p.spec.Command, locked) && p.account.reads(o.Preload)
+}
+
+// namesUserFolder reports whether a variable of the node would lead a project out of its own home.
+func namesUserFolder(kv string) bool {
+	return filtered(strings.ToUpper(kv), []string{"XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR",
+		"NPM_CONFIG_CACHE", "YARN_CACHE_FOLDER", "GOCACHE", "GOMODCACHE", "GOPATH", "TMP", "TEMP"})
 }
 
 // filtered reports whether the app does not want a variable of the node's.

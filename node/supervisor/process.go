@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -80,7 +81,7 @@ func (s *slot) start(spec Spec) (*process, error) {
 	p.calm = s.calm(spec)
 	if files := s.sup.o.Files; files != nil {
 		if err := files.BeforeStart(spec); err != nil {
-			return nil, fmt.Errorf("hand the shared paths over: %w", err)
+			return nil, fmt.Errorf("prepare the app's files: %w", err)
 		}
 	}
 	path, err := p.prepare()
@@ -249,7 +250,8 @@ func mayEnter(user *rights.User, spec Spec) error {
 		return err
 	})
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("user %s may not enter the app's folder %s; give the app another one by cwd, or open that to the user", spec.Account.User, spec.Dir)
+		return fmt.Errorf("user %s may not enter the app's folder %s; give the app another one by cwd, or open that to the user",
+			cmp.Or(spec.Account.User, spec.Account.Project.Name), spec.Dir)
 	}
 	return nil // what else is wrong is the start's to say
 }

@@ -78,8 +78,17 @@ type Account struct {
 	Limits       Limits
 	AppID        uint64 // AppID tells the app from a deleted one of the same name; 0 in workers of older releases.
 	Files        Files
+	Project      ProjectUser `json:",omitzero"`
 
 	Embedded Embedded `json:"-"` // Embedded serves in place of a process; nil = the command is started.
+}
+
+// ProjectUser is the user that a server has made for an app's project; zero where projects are not isolated. An app that names another
+// user joins its group.
+type ProjectUser struct {
+	Name string `json:"name"`
+	Home string `json:"home"`
+	Temp string `json:"temp"`
 }
 
 // Files are the deployed files that a worker runs on. They are zero for an app that runs in place, and in workers of older releases.

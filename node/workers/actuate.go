@@ -95,7 +95,7 @@ func (w *Workers) Do(s reconcile.Step) {
 	if runsAlone(c, s, all) || sharesFile {
 		order = supervisor.StopFirst
 	}
-	started.Account.Files, started.Restart.Alone = w.Files.Files(app), started.Restart.Alone || sharesFile
+	started.Restart.Alone = started.Restart.Alone || sharesFile
 	w.ended.note(slotID{s.App, s.Slot}, app, all)
 	started.Restart.Asleep = waits(c, app, time.Now()) || w.ended.has(slotID{s.App, s.Slot}, app) || w.former.hasRun(app)
 	if !app.Step.IsZero() {

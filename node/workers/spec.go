@@ -16,7 +16,11 @@ import (
 func (w *Workers) SpecOf(app spec.App) (supervisor.Spec, error) {
 	located, _ := w.Files.Prepared(app)
 	secrets, err := w.o.Secrets(app)
-	s := workerSpec(located)
+	s, account := workerSpec(located), w.Files.AccountOf(app)
+	s.Account.Project, s.Account.Files, s.Logs.Private = account.Project, account.Files, w.Files.Isolation().IsOn()
+	if app.Process.ManagesCluster {
+		s.Env = slices.Insert(s.Env, 0, "MESHNODE_DATA_DIR="+w.o.Folder)
+	}
 	if !app.Bundle.IsZero() {
 		s.Tools = supervisor.FindToolFolders(w.Files.Files(app).Folder, s.Dir)
 		s.Env = slices.Concat(ReleaseVariables(s.Dir, app.Bundle.Revision), s.Env)

@@ -72,7 +72,7 @@ func versionOf(content any) byte {
 			return sixthVersion
 		}
 	case *Set:
-		if _, has := c.Values[spec.SettingNodeMirror]; has {
+		if FindNewSetting(c.Values) != "" {
 			return sourcesVersion
 		}
 		return thirdVersion
@@ -124,7 +124,7 @@ func versionOfDeployment(d spec.Deployment) byte {
 func versionOfState(c *spec.Cluster) byte {
 	v := plainVersion
 	switch {
-	case len(c.Sources)+len(c.Data) > 0 || c.Settings[spec.SettingNodeMirror] != "": // a project with Undo.Switches has a source
+	case len(c.Sources)+len(c.Data) > 0 || FindNewSetting(c.Settings) != "": // a project with Undo.Switches has a source
 		v = sourcesVersion
 	case len(c.Projects)+len(c.Deployments) > 0:
 		v = ninthVersion

@@ -28,6 +28,7 @@ func unknownKey(key string) func(*spec.App) string {
 // Features lists them, newest first.
 func Features() []Feature {
 	return []Feature{
+		{Version: 13, UsedBy: func(a *spec.App) bool { return a.Process.ManagesCluster }, Refusal: unknownKey("manages_cluster")},
 		{Version: 12, UsedBy: func(a *spec.App) bool { return a.Balance.NoRetry }, Refusal: unknownKey("balance.retry")},
 		{Version: 11, UsedBy: func(a *spec.App) bool { return !a.Web.Assets.IsZero() }, Refusal: unknownKey("assets and keep_assets")},
 		{Version: 10, UsedBy: func(a *spec.App) bool { return a.Service.OnePrimary || a.Service.IsBuiltIn() },
@@ -71,4 +72,14 @@ func minVersion(features []Feature, app *spec.App) int {
 		}
 	}
 	return int(plainVersion)
+}
+
+// FindNewSetting returns a key of the settings that servers know only from version 13 of the frames on, or "".
+func FindNewSetting(settings map[string]string) string {
+	for _, key := range []string{spec.SettingIsolation, spec.SettingNodeMirror} {
+		if _, has := settings[key]; has {
+			return key
+		}
+	}
+	return ""
 }

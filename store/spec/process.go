@@ -19,6 +19,8 @@ type Process struct {
 	// User and Group are the name or number under which a worker runs; empty for the node's own. Group empty: the user's.
 	User  string `json:"user,omitempty"`
 	Group string `json:"group,omitempty"`
+	// ManagesCluster is true for an app that runs as the node's user even where projects are isolated, and so may do everything.
+	ManagesCluster bool `json:"manages_cluster,omitempty"`
 	// InstanceVar is the variable that holds the worker's slot; empty for DefaultInstanceVar.
 	InstanceVar string `json:"instance_var,omitempty"`
 	// IncrementVar is a variable of App.Env that grows by one per slot.
@@ -65,6 +67,9 @@ var (
 )
 
 func (p Process) validate() error {
+	if p.ManagesCluster && p.User != "" {
+		return errors.New("manages_cluster: such an app runs as the node's user; leave out user")
+	}
 	return errors.Join(
 		matches("process.user", p.User, named(accountName, maxAccount), "is no name or number of a user"),
 		matches("process.group", p.Group, named(accountName, maxAccount), "is no name or number of a group"),

@@ -124,8 +124,21 @@ func (w Web) Hashed() bool {
 
 // Viewed returns a copy of a for those who may see the value of no variable at all.
 func (a App) Viewed() App {
-	a.Env = replaced(a.Env, Unseen)
+	a.Env, a.Web = replaced(a.Env, Unseen), a.Web.clone()
+	hideHeaderValues(a.Web.Rules.RequestHeaders)
+	for _, l := range a.Web.Locations {
+		hideHeaderValues(l.RequestHeaders)
+	}
 	return a
+}
+
+// hideHeaderValues is for request headers, which often carry a token.
+func hideHeaderValues(lines []string) {
+	for i, line := range lines {
+		if name, value, _ := strings.Cut(line, ":"); value != "" {
+			lines[i] = name + ": " + Unseen
+		}
+	}
 }
 
 // replaced returns a copy of variables that all have one value.

@@ -38,6 +38,14 @@ const (
 	SettingTargetLoad = "target_load"
 	// SettingNodeMirror is where builds of Node.js come from, or NoMirror.
 	SettingNodeMirror = "node_mirror"
+	// SettingIsolation says whether each project runs as a user of its own. Without it, only servers with -isolate do that.
+	SettingIsolation = "isolation"
+)
+
+// Values of SettingIsolation.
+const (
+	IsolationOn  = "on"
+	IsolationOff = "off"
 )
 
 // NoMirror is the SettingNodeMirror with which all apps run on the servers' Node.js.
@@ -117,6 +125,8 @@ func NormalSetting(key, value string) (string, error) {
 		}
 	case SettingNodeMirror:
 		return normalNodeMirror(value)
+	case SettingIsolation:
+		return normalIsolation(value)
 	case SettingAddress:
 		return normalFloatingAddresses(value)
 	case SettingTargetLoad:
@@ -132,6 +142,13 @@ func NormalSetting(key, value string) (string, error) {
 	}
 	if value == defaults()[key] {
 		return "", nil
+	}
+	return value, nil
+}
+
+func normalIsolation(value string) (string, error) {
+	if !slices.Contains([]string{"", IsolationOn, IsolationOff}, value) {
+		return "", fmt.Errorf("%s: %q is neither %s nor %s", SettingIsolation, clip(value), IsolationOn, IsolationOff)
 	}
 	return value, nil
 }
@@ -212,7 +229,7 @@ func normalEAB(value string) (string, error) {
 // SettingKeys lists the keys of all settings, sorted.
 func SettingKeys() []string {
 	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward,
-		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingKeepAlive, SettingNodeMirror, SettingTargetLoad}
+		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingIsolation, SettingKeepAlive, SettingNodeMirror, SettingTargetLoad}
 }
 
 // Setting returns the value of a setting, its default where it is not set.

@@ -58,7 +58,7 @@ func TestFilesComeBackAsTheyWere(t *testing.T) {
 	odd := "uploads/" + strings.Repeat("long ", 40) + "\xff\nü"
 	from, to := folderOf(t, "db.json", "{}", odd, "picture"), t.TempDir()
 	must(t, os.Symlink("../../passwd", filepath.Join(from, "link")), os.Mkdir(filepath.Join(from, "empty"), 0o750))
-	_, err := Extract(bytes.NewReader(snapshotOf(t, from)), to, noSeeds)
+	_, err := Extract(bytes.NewReader(snapshotOf(t, from)), to, noSeeds, nil)
 	must(t, err)
 	expectFile(t, filepath.Join(to, "shop", odd), "picture")
 	for _, name := range []string{"db.json", "link", "empty"} {
@@ -94,7 +94,7 @@ func TestDamageIsFound(t *testing.T) {
 		}
 	}
 	to := t.TempDir()
-	_, err = Extract(bytes.NewReader(whole[:len(whole)-2048]), to, noSeeds)
+	_, err = Extract(bytes.NewReader(whole[:len(whole)-2048]), to, noSeeds, nil)
 	if left, _ := os.ReadDir(to); !errors.Is(err, ErrDamaged) || len(left) > 0 {
 		t.Errorf("%v, and %v are left", err, left)
 	}
@@ -136,7 +136,7 @@ func TestDatabaseInUseIsSavedWhole(t *testing.T) {
 			var snapshot bytes.Buffer
 			w, to := NewWriter(&snapshot), t.TempDir()
 			must(t, w.AddTree(Tree{Dir: from}, SharedName("web-1", "shop")), w.Close())
-			_, err = Extract(&snapshot, to, noSeeds)
+			_, err = Extract(&snapshot, to, noSeeds, nil)
 			must(t, err)
 			copies = append(copies, filepath.Join(to, "shop/app.db"))
 		}

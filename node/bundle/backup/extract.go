@@ -17,13 +17,13 @@ import (
 
 // Extract puts the shared folders of a snapshot into dir, the folder of all projects' shared folders. No file appears unless the snapshot
 // is whole. Each shared path returns as a whole, and only if the server has no data there. seedsOf returns the test for one project.
-func Extract(from io.Reader, dir string, seedsOf func(project string) SeedTest) (Result, error) {
+func Extract(from io.Reader, dir string, seedsOf func(project string) SeedTest, mapOwner OwnerMap) (Result, error) {
 	top, err := rights.OpenFolder(dir, 0o711)
 	if err != nil {
 		return Result{}, err
 	}
 	defer top.Close()
-	e := &extractor{top: top, seedsOf: seedsOf, owners: make(ownerIDs)}
+	e := &extractor{top: top, seedsOf: seedsOf, owners: ownerIDs{mapOwner: mapOwner, known: make(map[string]Owner)}}
 	defer e.close()
 	if err := read(from, &e.summary, e.add); err != nil {
 		return Result{}, err
@@ -56,6 +56,9 @@ func (e *extractor) add(h *tar.Header, body io.Reader) error {
 	if e.summary.Paths != nil {
 		e.declared, e.announced = e.summary.Paths, true
 	}
+	if err := e.owners.translate(project, h); err != nil {
+		return err
+	}
 	leadsOn := func(p Path) bool { return p.Project == project && strings.HasPrefix(p.Name, rel+"/") }
 	isInside := func(p Path) bool { return p.Project == project && p.Holds(rel) }
 	if h.Typeflag == tar.TypeDir && (rel == "" || slices.ContainsFunc(e.declared, leadsOn) && !slices.ContainsFunc(e.declared, isInside)) {
@@ -74,8 +77,7 @@ func (e *extractor) makeFolder(name string, h *tar.Header) {
 	}
 	defer in.Close()
 	if _, err := in.Stat(path.Base(name)); err != nil {
-		owner, group := e.owners.of(h)
-		_ = in.Make(path.Base(name), os.FileMode(h.Mode)|0o700, owner, group)
+		_ = in.Make(path.Base(name), os.FileMode(h.Mode)|0o700, h.Uid, h.Gid)
 		e.made = append(e.made, name)
 	}
 }
@@ -87,7 +89,7 @@ func (e *extractor) findTarget(project, rel string) *target {
 			return t
 		}
 	}
-	t := &target{Path: Path{Project: project, Name: rel}, owners: e.owners, isSeeded: e.seedsOf(project)}
+	t := &target{Path: Path{Project: project, Name: rel}, isSeeded: e.seedsOf(project)}
 	for _, p := range e.declared {
 		if p.Project == project && p.Holds(rel) && (!t.declared || spec.Within(t.Name, p.Name)) {
 			t.Name, t.declared = p.Name, true

@@ -22,7 +22,7 @@ func restoreFolder(t *testing.T, from Tree, to string, seedsOf func(string) Seed
 	}
 	w := NewWriter(&stream)
 	must(t, w.Announce(paths), w.AddTree(from, SharedName("web-1", "shop")), w.Close())
-	result, err := Extract(&stream, to, seedsOf)
+	result, err := Extract(&stream, to, seedsOf, nil)
 	must(t, err)
 	states := slices.Clone(w.Summary.Missing)
 	for _, p := range result.Paths {
@@ -79,7 +79,7 @@ func TestPathWithOnlyDeployedFilesIsNotSaved(t *testing.T) {
 }
 
 func TestOlderCommandGetsTheProjectsThatStay(t *testing.T) {
-	result, err := Extract(bytes.NewReader(snapshotOf(t, folderOf(t, "app.db", "old"))), folderOf(t, "shop/app.db", "newer"), noSeeds)
+	result, err := Extract(bytes.NewReader(snapshotOf(t, folderOf(t, "app.db", "old"))), folderOf(t, "shop/app.db", "newer"), noSeeds, nil)
 	var answer bytes.Buffer
 	must(t, err, result.Encode(&answer))
 	if got := DecodeResult(answer.Bytes(), []Path{{Project: "shop", Name: "app.db"}}); answer.String() != "shop" ||

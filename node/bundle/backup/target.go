@@ -9,10 +9,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/user"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -24,7 +22,6 @@ import (
 type target struct {
 	Path
 	declared bool // the sender has named it as a shared path
-	owners   ownerIDs
 	isSeeded SeedTest
 
 	projectDir string
@@ -119,8 +116,8 @@ func (t *target) write(name string, h *tar.Header, body io.Reader) (err error) {
 			err = errors.Join(err, file.Chmod(mode), file.Close(), t.root.Chtimes(name, h.ModTime, h.ModTime))
 		}
 	}
-	if owner, group := t.owners.of(h); err == nil && owner >= 0 {
-		err = t.root.Lchown(name, owner, group)
+	if err == nil && h.Uid >= 0 {
+		err = t.root.Lchown(name, h.Uid, h.Gid)
 	}
 	return err
 }
@@ -180,29 +177,4 @@ func (t *target) close() {
 	if t.into != nil {
 		t.into.Close()
 	}
-}
-
-// ownerIDs caches the numbers that the users and groups of a snapshot have on this server.
-type ownerIDs map[string]int
-
-// of returns the owner and the group of an entry; -1 unless the node is root. It prefers names, because a new server may give them other
-// numbers.
-func (ids ownerIDs) of(h *tar.Header) (owner, group int) {
-	if os.Getuid() != 0 {
-		return -1, -1
-	}
-	userKey, groupKey := fmt.Sprint("user ", h.Uname, " ", h.Uid), fmt.Sprint("group ", h.Gname, " ", h.Gid)
-	if _, known := ids[userKey]; !known {
-		ids[userKey] = h.Uid
-		if u, err := user.Lookup(h.Uname); err == nil {
-			ids[userKey], _ = strconv.Atoi(u.Uid) // it is a number on Linux
-		}
-	}
-	if _, known := ids[groupKey]; !known {
-		ids[groupKey] = h.Gid
-		if g, err := user.LookupGroup(h.Gname); err == nil {
-			ids[groupKey], _ = strconv.Atoi(g.Gid)
-		}
-	}
-	return ids[userKey], ids[groupKey]
 }

@@ -46,6 +46,8 @@ func processOptions(c *choices) []Option {
 				return err
 			}}},
 		{Keys: "gid group", Flags: "group gid", Beside: Counts, Usage: "`group` group the workers run as (default the user's)", set: word(&c.app.Process.Group)},
+		{Keys: "manages_cluster", Flags: "manages-cluster",
+			Usage: "let the app run meshnode's commands, and do all else that the node may", set: onOff(&c.app.Process.ManagesCluster)},
 		{Keys: "append_env_to_name", Text: "append the name of `-env` to the app's name", set: setter{key: keyed(value.flag, &c.appendEnv)}},
 		{Keys: "instance_var", Flags: "instance-var", Usage: "`name` variable with the worker's number (default NODE_APP_INSTANCE)",
 			set: word(&c.app.Process.InstanceVar)},

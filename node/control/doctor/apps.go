@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -28,12 +29,13 @@ type needs struct {
 	checks   []api.Check       // of their files
 	programs map[string]string // paths of Node.js, each with an app that uses it
 	limited  string            // an app whose workers have limits; empty = none
+	isolated bool
 }
 
 // needs looks for the files and programs of the apps that are to run here.
 func (d *Doctor) needs() needs {
 	node, state := d.o.Joiner.Cluster.Node, d.o.Joiner.Cluster.State()
-	out := needs{programs: make(map[string]string)}
+	out := needs{programs: make(map[string]string), isolated: d.o.Files.Isolation().IsOn()}
 	for name, configured := range state.Apps.All() {
 		app, _ := state.For(configured, node)
 		if app.Stopped || d.o.Given(app) == 0 {
@@ -69,7 +71,7 @@ func (d *Doctor) needs() needs {
 func (n needs) rest(ctx context.Context, node string, unlimited error) []api.Check {
 	out := []api.Check{n.groups(node, unlimited)}
 	for _, path := range slices.Sorted(maps.Keys(n.programs)) {
-		out = append(out, nodejs(ctx, node, path, n.programs[path]))
+		out = append(out, nodejs(ctx, node, path, n.programs[path], n.isolated))
 	}
 	return out
 }
@@ -95,8 +97,8 @@ func (n needs) groups(node string, unlimited error) api.Check {
 }
 
 // nodejs asks a Node.js for its version.
-func nodejs(ctx context.Context, node, path, app string) api.Check {
-	answer, err := tool.Evaluate(ctx, tool.Evaluation{Command: []string{path, "--version"}, Env: supervisor.Foreign(), Time: versionTime, Size: versionSize})
+func nodejs(ctx context.Context, node, path, app string, isolated bool) api.Check {
+	answer, err := askVersion(ctx, path, isolated)
 	version := strings.TrimSpace(string(answer.Out))
 	var major int
 	if err == nil {
@@ -105,6 +107,8 @@ func nodejs(ctx context.Context, node, path, app string) api.Check {
 	switch {
 	case errors.Is(err, tool.ErrEvaluation), ctx.Err() != nil:
 		return unknown("Node.js", node, fmt.Sprintf("%s on %s has not said its version within %s", path, node, versionTime))
+	case isolated && errors.Is(err, fs.ErrPermission):
+		return unknown("Node.js", node, fmt.Sprintf("%s on %s is closed to other users, so its version is not known", path, node))
 	case err != nil:
 		return finding("Node.js", node, fmt.Sprintf("%s on %s, which runs %s, does not say its version: %v", path, node, app, err), "try it there: "+api.Word(path)+" --version")
 	case major < oldestNode:

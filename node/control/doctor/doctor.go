@@ -67,8 +67,13 @@ func (d *Doctor) way() way {
 
 // diagnose looks at everything at once.
 func (d *Doctor) diagnose(ctx context.Context, _ api.Request, _ api.None) (api.Diagnosis, error) {
+	var advice []api.Warning
 	looks := []func() []api.Check{
 		d.checkOwnAddress,
+		func() (checks []api.Check) {
+			checks, advice = d.checkIsolation(ctx)
+			return checks
+		},
 		func() []api.Check { return d.warnings(ctx) },
 		func() []api.Check { return d.server(ctx) },
 		func() []api.Check {
@@ -79,7 +84,8 @@ func (d *Doctor) diagnose(ctx context.Context, _ api.Request, _ api.None) (api.D
 	for name, addr := range d.others(ctx) {
 		looks = append(looks, func() []api.Check { return d.way().checkLink(ctx, name, addr, d.o.Joiner.FindSighting(name)).checks })
 	}
-	return api.Diagnosis{Node: d.o.Joiner.Cluster.Node, Checks: sorted(atOnce(looks))}, nil
+	checks := sorted(atOnce(looks))
+	return api.Diagnosis{Node: d.o.Joiner.Cluster.Node, Checks: checks, Advice: advice}, nil
 }
 
 // atOnce has all looks taken, and returns when the last one is over.

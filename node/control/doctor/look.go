@@ -6,7 +6,6 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/nodeipc"
 )
@@ -39,9 +38,9 @@ func (d *Doctor) lookHere(ctx context.Context, _ api.Request, in api.LookRequest
 		return out, nil
 	}
 	if nodeipc.IsNode(path) {
-		ctx, cancel := context.WithTimeout(ctx, versionTime)
-		defer cancel()
-		out.NodeJS = tool.Word(ctx, "", supervisor.Foreign(), path, "--version")
+		if answer, err := askVersion(ctx, path, d.o.Files.Isolation().IsOn()); err == nil && answer.Code == 0 {
+			out.NodeJS = strings.TrimSpace(string(answer.Out))
+		}
 	}
 	return out, nil
 }

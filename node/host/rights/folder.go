@@ -102,11 +102,7 @@ func (d *Folder) openHere(name string, flags int, mode uint32) (fd int, err erro
 	if d.as == nil {
 		return openat(d.fd, name, flags|always|unix.O_NOFOLLOW, mode)
 	}
-	err = d.as.Do(func() (err error) {
-		fd, err = openat(d.fd, name, flags|always, mode)
-		return err
-	})
-	return fd, err
+	return d.as.open(d.fd, name, flags|always, mode)
 }
 
 // checked describes a file that was opened, and closes one that the node must not touch. err is what opening it ended with.

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -125,16 +123,13 @@ func (t *Tree) enter(dir string) (*Folder, error) {
 	if t.user == nil {
 		return OpenFolder(dir, 0)
 	}
-	d := &Folder{path: dir, as: t.user}
-	return d, t.user.Do(func() (err error) {
-		d.fd, err = unix.Open(dir, folderFlags, 0)
-		return err
-	})
+	fd, err := t.user.open(unix.AT_FDCWD, dir, folderFlags, 0)
+	return &Folder{fd: fd, path: dir, as: t.user}, err
 }
 
 func (t *Tree) remember(dir string, d *Folder) {
 	var s unix.Stat_t
-	real, err := os.Readlink("/proc/self/fd/" + strconv.Itoa(d.fd))
+	real, err := d.RealPath()
 	if err != nil || unix.Fstat(d.fd, &s) != nil {
 		return
 	}

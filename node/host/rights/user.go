@@ -84,6 +84,37 @@ func (u *User) Do(f func() error) error {
 	return f()
 }
 
+// open opens a path with the user's rights. The links in /proc/PID/ are refused: for those the kernel asks what the process may do, and
+// they lead into other users' folders.
+func (u *User) open(dir int, path string, flags int, mode uint32) (fd int, err error) {
+	how := unix.OpenHow{Flags: uint64(flags)}
+	if flags&unix.O_CREAT != 0 {
+		how.Mode = uint64(mode)
+	}
+	if foreign(u.UID) {
+		how.Resolve = unix.RESOLVE_NO_MAGICLINKS
+	}
+	err = u.Do(func() (err error) {
+		for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+			fd, err = unix.Openat2(dir, path, &how)
+		}
+		if (errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM)) && !HasOpenat2() {
+			fd, err = openat(dir, path, flags, mode)
+		}
+		return err
+	})
+	return fd, err
+}
+
+// HasOpenat2 reports whether the kernel has that system call (Linux 5.6), and no filter blocks it.
+func HasOpenat2() bool {
+	fd, err := unix.Openat2(unix.AT_FDCWD, "/", &unix.OpenHow{Flags: folderFlags})
+	if err == nil {
+		unix.Close(fd)
+	}
+	return !errors.Is(err, unix.ENOSYS) && !errors.Is(err, unix.EPERM)
+}
+
 // become gives the thread the identity. The user comes last: with it the right to change groups may go.
 func (u *User) become(groups []int) error {
 	wanted := make([]int, len(u.Groups))

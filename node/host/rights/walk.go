@@ -91,11 +91,7 @@ func (w *walk) enter(name string) (fd int, err error) {
 	if w.as == nil {
 		return openat(w.fd, name, folderFlags|unix.O_NOFOLLOW, 0)
 	}
-	err = w.as.Do(func() (err error) {
-		fd, err = openat(w.fd, name, folderFlags, 0)
-		return err
-	})
-	return fd, err
+	return w.as.open(w.fd, name, folderFlags, 0)
 }
 
 func (w *walk) goTo(fd int, err error) error {

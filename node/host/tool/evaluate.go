@@ -57,13 +57,16 @@ func Evaluate(ctx context.Context, e Evaluation) (Answer, error) {
 	c := exec.CommandContext(ctx, e.Command[0], e.Command[1:]...)
 	c.Dir, c.Env, c.Stdin, c.Stdout, c.Stderr = e.Dir, e.Env, e.Input, out, errs
 	c.ExtraFiles = []*os.File{w} // descriptor 3
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: e.User}
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: e.User == nil, Setsid: e.User != nil, Credential: e.User}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
 	c.WaitDelay = evaluationGrace
 	err = privilege.Withhold(c.Start)
 	w.Close()
 	if err != nil {
 		return Answer{}, fmt.Errorf("evaluate: %w", err)
+	}
+	if e.User != nil { // an app's program must not inherit the node's protection from the OOM killer; it may have ended
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", c.Process.Pid), []byte("500"), 0)
 	}
 	read := make(chan struct{})
 	go func() {

@@ -53,6 +53,7 @@ func (k *Keeper) start(r request) (int, error) {
 	sys := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if s.User != nil {
 		sys.Credential = &syscall.Credential{Uid: s.User.UID, Gid: s.User.GID, Groups: s.User.Groups}
+		sys.Setpgid, sys.Setsid = false, true // within one session it would share the node's terminal, and could send SIGCONT
 	}
 	if s.Cgroup && len(rest) > 0 {
 		sys.UseCgroupFD, sys.CgroupFD = true, rest[0]

@@ -251,7 +251,7 @@ func (f *file) open() error {
 	f.after = time.Now().Add(reopenAfter)
 	folder, mode := os.FileMode(0o750), os.FileMode(0o640)
 	if f.custom { // for others to read, as PM2 leaves them
-		folder, mode = 0o755, 0o644
+		folder, mode = 0o755, f.app.chooseCustomMode(f.path)
 	}
 	dir, err := rights.OpenFolder(filepath.Dir(f.path), folder) // of a custom file it may be the app's user's
 	if err != nil {

@@ -37,3 +37,13 @@ func (b *Book) known() []string {
 	}
 	return out
 }
+
+// chooseCustomMode lets an app read a file in its own folders, which are closed as a whole.
+func (a *app) chooseCustomMode(path string) os.FileMode {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.policy.Private && !strings.HasPrefix(path, filepath.Dir(a.book.o.Dir)+"/") {
+		return 0o640
+	}
+	return 0o644
+}

@@ -26,6 +26,7 @@ type Policy struct {
 	Keep      int   // Keep is how many older files are kept beside each; 0 = DefaultKeep, negative = none.
 	CapBytes  int64 // CapBytes bounds all files of the app together, those being written and the custom ones too; 0 = DefaultCapBytes. The disk may set a lower one.
 	Disabled  bool  // Disabled stores nothing. Lines can still be followed.
+	Private   bool  // Private: other users may not read the custom files.
 	Custom    Custom
 }
 

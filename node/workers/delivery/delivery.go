@@ -15,6 +15,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
+	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
@@ -26,6 +27,8 @@ type Options struct {
 	Cores   int    // Cores of this server that the workers may use (count).
 	Cluster *cluster.View
 	Logger  hclog.Logger
+	// Isolation may be nil.
+	Isolation *isolation.Manager
 	// Given is how many workers of an app this server is to have.
 	Given func(spec.App) int
 	// Holds reports whether this server is to have an app's files, packed, though it runs none of its workers now: it may have to one day.
@@ -60,6 +63,7 @@ type Delivery struct {
 	deployed  spec.Selection
 
 	restoring sync.Mutex
+	owning    sync.Map // a *sync.Mutex by project, held while its files change their owner
 }
 
 // Names in the data folder.

@@ -86,5 +86,5 @@ func (d *Delivery) RestoreShared(from io.Reader) (backup.Result, error) {
 	defer d.restoring.Unlock()
 	return backup.Extract(from, filepath.Join(d.o.Folder, sharedFolder), func(project string) backup.SeedTest {
 		return d.readShared(project).isSeeded
-	})
+	}, d.mapRestoredOwner)
 }

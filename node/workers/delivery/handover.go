@@ -33,6 +33,9 @@ type handOvers struct {
 
 // BeforeStart lets a worker that is about to start see at each shared path what the app saw there last.
 func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
+	if err := d.PrepareAccount(worker.Account); err != nil {
+		return err
+	}
 	next, h := worker.Account.Files, d.handOvers
 	if next.Folder == "" {
 		d.Adopted(worker) // it may be the restart of an older version's worker
@@ -314,7 +317,7 @@ func (h *handOvers) linkNew(u *usage, f supervisor.Files, name string, owner, gr
 		if err != nil {
 			return err
 		}
-		return handOver(s.stays, owner, group)
+		return s.giveRootFiles(owner, group)
 	})
 }
 

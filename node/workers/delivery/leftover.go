@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
 )
 
@@ -43,7 +44,12 @@ func (l *leftovers) keepLeft(from, folder, rel string) (string, error) {
 	for n := 2; exists(to); n++ {
 		to = filepath.Join(fmt.Sprint(l.d.beside(folder, leftFolder), "-", n), rel)
 	}
-	return to, errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), moveOut(from, to))
+	parent, err := rights.OpenFolder(filepath.Dir(to), 0o700) // what was left before may hold an app's links
+	if err != nil {
+		return to, err
+	}
+	defer parent.Close()
+	return to, moveOut(from, to)
 }
 
 // keepSuperseded returns a function that keeps a home which gives way to the version of a release's folder.

@@ -115,7 +115,7 @@ func (p *parcel) make(ctx context.Context) error {
 	if err := p.d.collector.makeRoom(p.dir, root.Bytes); err != nil {
 		return err
 	}
-	owner, group, err := supervisor.Owner(supervisor.Account{User: p.app.Process.User, Group: p.app.Process.Group})
+	owner, group, err := p.d.prepareOwner(p.app)
 	if err != nil {
 		return err
 	}
@@ -136,9 +136,15 @@ func (p *parcel) make(ctx context.Context) error {
 	return p.d.depot.Unpack(ctx, name, bundle.Target{Dir: p.dir, Owner: owner, Group: group, Processors: max(p.d.o.Cores/2, 1),
 		Ledger: p.d.beside(p.dir, ledgersFolder), Donors: donors,
 		Finish: func(dir string) error {
-			return errors.Join(settleEnvironments(dir, p.dir), openShared(p.d.shared(p.app), owner, group),
-				p.linkExisting(dir, owner, group))
+			return errors.Join(settleEnvironments(dir, p.dir), p.makeSharedFolder(owner, group), p.linkExisting(dir, owner, group))
 		}})
+}
+
+func (p *parcel) makeSharedFolder(owner, group int) error {
+	if p.d.o.Isolation.IsOn() { // PrepareRights has made it, and its owner says whether its files are handed over
+		return nil
+	}
+	return openShared(p.d.shared(p.app), owner, group)
 }
 
 // linkExisting links the shared paths that have a home already. Removing their deployed files may take long, and clients of a stop-first
@@ -194,6 +200,9 @@ func (d *Delivery) folder(app spec.App) string {
 	if len(app.Bundle.SharedPaths) > 0 || app.Process.User != "" || app.Process.Group != "" {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q", append(slices.Clone(app.Bundle.SharedPaths), app.Process.User, app.Process.Group)))
 		name += "-" + hex.EncodeToString(sum[:4])
+	}
+	if app.Process.ManagesCluster { // the project's other apps must not change its code
+		name += "-manager"
 	}
 	return filepath.Join(d.o.Folder, releasesFolder, foldername.Of(app.Bundle.Project), name)
 }

@@ -190,30 +190,13 @@ func openShared(root string, owner, group int) error {
 	return os.Lchown(root, owner, group)
 }
 
-// handOver gives what an app has written as root to the user that it runs as from now on. Root can go on with it; what belongs to another user stays theirs. A folder is
-// given last: from then on its user can put links there.
-func handOver(path string, owner, group int) error {
-	var st unix.Stat_t
-	if err := unix.Lstat(path, &st); owner <= 0 || errors.Is(err, unix.ENOENT) {
+// giveRootFiles gives what an app has written as root to the user that it runs as from now on. Root can go on with it; what belongs to
+// another user stays theirs.
+func (s *place) giveRootFiles(owner, group int) error {
+	if st, err := s.keeps.Stat(s.kept); owner <= 0 || err == nil && (st.Uid != 0 || filepath.IsAbs(s.keeps.Leads(s.kept))) {
 		return nil
-	} else if err != nil {
-		return &fs.PathError{Op: "stat", Path: path, Err: err}
 	}
-	switch kind := st.Mode & unix.S_IFMT; {
-	case st.Uid != 0, kind == unix.S_IFREG && st.Nlink > 1: // it has a name elsewhere too
-		return nil
-	case kind == unix.S_IFDIR:
-		inner, err := os.ReadDir(path)
-		if err != nil {
-			return err
-		}
-		for _, entry := range inner {
-			if err := handOver(filepath.Join(path, entry.Name()), owner, group); err != nil {
-				return err
-			}
-		}
-	}
-	return os.Lchown(path, owner, group)
+	return s.keeps.ChangeOwner(s.kept, rights.OwnerChange{From: []uint32{0}, UID: owner, GID: group})
 }
 
 // resolved is a path below a folder that leads through no links, as far as it is there.

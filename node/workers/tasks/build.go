@@ -100,9 +100,10 @@ func (b *build) prepareEnvironment() error {
 	for i, entry := range variables {
 		variables[i] = spec.MovePaths(entry, spec.InRelease, b.space.project)
 	}
-	worker := supervisor.Spec{App: app.Name, Env: variables,
-		Account: supervisor.Account{User: app.Process.User, Group: app.Process.Group, FilterEnv: app.Process.FilterEnv}}
-	if b.user, err = supervisor.Rights(worker.Account); err != nil {
+	app.Process.ManagesCluster = false // its install scripts do not
+	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.o.Workers.Files.AccountOf(app)}
+	worker.Account.FilterEnv = app.Process.FilterEnv
+	if b.user, err = b.o.Workers.Files.PrepareRights(app); err != nil {
 		return api.Errorf(api.CodeInvalid, "", "%s cannot build: %v", b.o.Cluster.Node, err)
 	}
 	if b.env, err = supervisor.CommandEnviron(worker, b.o.Cluster.Node, packageDefaults()...); err != nil {

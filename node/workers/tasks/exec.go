@@ -126,10 +126,16 @@ func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecReques
 
 func (r *Runner) prepareCommand(app spec.App, in api.ExecRequest) (p process, err error) {
 	worker, err := r.o.Workers.SpecOf(app)
+	if err == nil {
+		err = r.o.Workers.Files.PrepareAccount(worker.Account)
+	}
 	if err != nil {
 		return p, err
 	}
-	p = process{dir: worker.Dir, mark: r.newMark(), terminal: in.Terminal, started: func(pid int) { setOOMScore(pid, commandScore) }}
+	p = process{dir: worker.Dir, mark: r.newMark(), terminal: in.Terminal, started: func(pid int) {
+		setOOMScore(pid, commandScore)
+		_ = r.o.Groups.ConfineCommand(pid) // it may have ended
+	}}
 	defaults := []string{"PWD=" + worker.Dir}
 	if in.Terminal != nil && in.Term != "" {
 		defaults = append(defaults, "TERM="+in.Term, "LANG=C.UTF-8") // the client's own language may be missing here

@@ -15,6 +15,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/config/foldername"
+	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
@@ -103,6 +104,9 @@ func (w *workspace) unpack(ctx context.Context, files *delivery.Delivery, source
 	w.state.Sources = sources.String()
 	err := cmp.Or(os.MkdirAll(w.dir, 0o711), os.MkdirAll(w.home, 0o700), os.Lchown(w.home, owner[0], owner[1]), w.saveState(),
 		w.putAway(false), os.Remove(w.project))
+	if err == nil && user != nil {
+		err = isolation.OpenToGroup(w.dir, owner[1], 0o750)
+	}
 	if err != nil {
 		return bundle.Root{}, err
 	}
