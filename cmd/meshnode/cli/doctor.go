@@ -128,6 +128,9 @@ func diagnosisText(d api.Diagnosis, all bool, width int) string {
 	} else {
 		b.WriteString("Nothing is wrong that could be seen from here.\n")
 	}
+	if len(d.Advice) > 0 {
+		b.WriteString("\nAdvice:\n" + screen.Text(remedied(d.Advice, width)))
+	}
 	if len(missed) > 0 {
 		b.WriteString("\nNot looked at:\n" + remedied(missed, width))
 	}

@@ -18,7 +18,7 @@ func commandGroups() []commandGroup {
 		{"Apps", "start stop restart delete list releases promote split env serve run signal reset pid"},
 		{"App files", "validate plan apply import"},
 		{"Diagnosis", "doctor top explain audit flush reloadLogs"},
-		{"Servers", "startup unstartup members token admit drain leave force-leave upgrade kill"},
+		{"Servers", "startup unstartup isolate members token admit drain leave force-leave upgrade kill"},
 		{"Cluster", "set cert snapshot recover keygen key"},
 		{"Access", "context operator whoami"},
 		{"Other", "help version completion jlist save resurrect"},

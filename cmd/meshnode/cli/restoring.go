@@ -75,6 +75,7 @@ func restoring(have, from *spec.Cluster) restoration {
 		keys = make(map[string]string)
 	}
 	maps.Copy(keys, from.Settings)
+	delete(keys, spec.SettingIsolation) // it belongs to the servers: without it, theirs would run apps as root
 	for key := range keys {
 		if have.Settings[key] != from.Settings[key] && !strings.HasPrefix(key, spec.DrainPrefix) { // configuration.bin has them
 			r.settings[key] = from.Settings[key]

@@ -38,6 +38,8 @@ func setVerb() verb {
 			"idle_timeout=time   when a connection that crosses a server, to a peer or to a",
 			"                    program that is no Node.js, is reset because no byte",
 			"                    moves, like 1h (default 0: never).",
+			"isolation=on|off    whether each project runs as a user of its own. A server that",
+			"                    runs apps follows at its next start: meshnode help isolate.",
 			"keepalive_timeout=time",
 			"                    how long clients' connections are kept without a request",
 			"                    (default 75s). It must be longer than that of a load",
@@ -111,6 +113,12 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(status.Settings)) {
 		fmt.Fprintf(&b, "%s=%s\n", key, status.Settings[key])
+	}
+	switch values[spec.SettingIsolation] {
+	case spec.IsolationOn:
+		defer c.say("to convert the servers, run on one after the other: meshnode isolate")
+	case spec.IsolationOff:
+		defer c.say("warning: from its next start on, a server whose node is root runs all apps as root")
 	}
 	if err := c.printText(b.String()); err != nil || values[spec.SettingAddress] == "" {
 		return err

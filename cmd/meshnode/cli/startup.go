@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -110,7 +111,7 @@ func unstartupVerb() verb {
 				if err := c.boot.systemctl(ctx, "disable", "--now", unitName); err != nil {
 					return err
 				}
-				if err := os.Remove(path); err != nil {
+				if err := cmp.Or(os.Remove(path), os.RemoveAll(filepath.Join(c.boot.folder, isolationFile))); err != nil {
 					return fmt.Errorf("remove the unit: %w", err)
 				}
 				if err := c.boot.systemctl(ctx, "daemon-reload"); err != nil {

@@ -44,9 +44,9 @@ func (u unit) text() string {
 	line("RestartSec=100ms")
 	line()
 	if u.dataDir == rootData {
-		line("# State survives upgrades; only its owner may read it, the cluster key is in it.")
+		line("# State survives upgrades; other users may pass through it, but not look into it.")
 		line("StateDirectory=meshnode")
-		line("StateDirectoryMode=0700")
+		line("StateDirectoryMode=0711")
 		line()
 	}
 	line("# The node is asked to stop and ends its workers itself, after their connections; what is left at the end is killed.")
@@ -62,7 +62,7 @@ func (u unit) text() string {
 	if u.user != "root" {
 		line("# Ports below 1024 without root. The other two are for floating addresses; workers do not inherit them.")
 		line("AmbientCapabilities=CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW")
-		b.WriteString(confined())
+		b.WriteString(confined)
 	}
 	line()
 	line("[Install]")
@@ -71,16 +71,22 @@ func (u unit) text() string {
 }
 
 // confined is what a service that is not root's cannot do.
-func confined() string {
-	var b strings.Builder
-	b.WriteString("# More than that neither the node nor a worker ever gets; and what no app has to do, none can.\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW\n")
-	for _, key := range []string{"NoNewPrivileges", "RestrictSUIDSGID", "ProtectKernelTunables", "ProtectKernelModules", "ProtectKernelLogs", "ProtectClock",
-		"ProtectHostname", "RestrictRealtime", "LockPersonality"} {
-		b.WriteString(key + "=yes\n")
-	}
-	b.WriteString("ProtectSystem=full\nSystemCallArchitectures=native\n")
-	return b.String()
-}
+const confined = `# More than that neither the node nor a worker ever gets; and what no app has to do, none can.
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW
+ProtectSystem=full
+` + restrictions
+
+// restrictions hold with and without isolation.
+const restrictions = `NoNewPrivileges=yes
+ProtectKernelTunables=yes
+ProtectKernelModules=yes
+ProtectKernelLogs=yes
+ProtectClock=yes
+ProtectHostname=yes
+RestrictRealtime=yes
+LockPersonality=yes
+SystemCallArchitectures=native
+`
 
 // command is a command line of a unit, where also $ means more than it is.
 func command(words ...string) string {

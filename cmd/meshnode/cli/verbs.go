@@ -50,7 +50,7 @@ func verbs() []verb {
 		execVerb(), pidVerb(), signalVerb(), resetVerb(),
 		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(),
 		tokenVerb(), keyVerb(), certVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(),
-		drainVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
+		isolateVerb(), drainVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
 		keygenVerb(), completionVerb(), versionVerb(), helpVerb(), killVerb(), jlistVerb(), saveVerb(), resurrectVerb(),
 	}
 }

@@ -50,7 +50,8 @@ func (e *DialError) Error() string {
 		return fmt.Sprintf("no node is running here (nobody answers at %s); start one with: meshnode; what is in its way: meshnode "+
 			"doctor", e.Path)
 	case errors.Is(e.Err, fs.ErrPermission):
-		return fmt.Sprintf("you may not talk to the node here (no permission for %s); try it as root or as the node's user", e.Path)
+		return fmt.Sprintf("you may not talk to the node here (no permission for %s); try it as root or as the node's user; "+
+			"an app needs manages_cluster", e.Path)
 	default:
 		return fmt.Sprintf("the node cannot be reached at %s: %v", e.Path, e.Err)
 	}

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/servers"
+	"meshnode/node/api"
+	"meshnode/node/config"
+	"meshnode/store/spec"
+	"meshnode/store/wholefile"
+)
+
+// isolationFile is the drop-in, below the folder of units.
+const isolationFile = unitName + ".d/isolation.conf"
+
+// isolationText fits every unit that startup or a package has ever written.
+const isolationText = `# Written by meshnode isolate: the node runs as root, to start each project as a user of its own.
+[Service]
+User=root
+Group=root
+Environment=MESHNODE_ISOLATE=true
+# systemd would give the projects' files to root.
+StateDirectory=
+AmbientCapabilities=
+CapabilityBoundingSet=
+# Ports below 1024, and floating addresses.
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW
+# Starting, watching, limiting and stopping the processes of other users.
+CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_SYS_PTRACE CAP_SYS_NICE CAP_SYS_RESOURCE CAP_KILL
+# Their files, and useradd.
+CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_LEASE CAP_AUDIT_WRITE
+# Not "full", because useradd writes to /etc.
+ProtectSystem=yes
+# A project sees only its own processes, and cannot ask systemd for the others.
+ProtectProc=invisible
+InaccessiblePaths=-/run/dbus
+# The node limits each project. A limit on the whole service would stop the node too.
+TasksMax=infinity
+# It blocks openat2, with which the node opens the files of projects.
+RestrictSUIDSGID=no
+` + restrictions
+
+func isolateVerb() verb {
+	return verb{
+		name: "isolate", needsNode: true, brief: "make this server's service run each project as a user of its own",
+		more: []string{
+			"To convert a cluster, upgrade all servers, and give jobs that run meshnode's commands the",
+			"key manages_cluster. Run meshnode set isolation=on. Then run this as root on one server",
+			"after the other. It restarts the service, and returns when the apps serve again.",
+			"On a new server, run it before meshnode startup.",
+		},
+		examples: []string{"meshnode isolate", "meshnode isolate -print"},
+		declare: func(fs *flag.FlagSet) action {
+			show := fs.Bool("print", false, "print the lines for the service and change nothing")
+			return func(ctx context.Context, c *console, in input) error {
+				if err := in.noArgs(); err != nil {
+					return err
+				}
+				if *show {
+					return c.printText(isolationText)
+				}
+				if !c.boot.systemd {
+					return errors.New("systemd does not run this server; start the node again as root, with -isolate")
+				}
+				if err := c.mayBoot("isolate"); err != nil {
+					return err
+				}
+				return c.isolateServer(ctx)
+			}
+		},
+	}
+}
+
+func (c *console) isolateServer(ctx context.Context) error {
+	dataDir, searchPath := c.readServicePaths()
+	if err := checkOpenToProjects(dataDir, c.boot.program, findNodeProgram(searchPath)); err != nil {
+		return err
+	}
+	if c.boot.systemctl(ctx, "is-active", "--quiet", unitName) != nil {
+		if answers(ctx, filepath.Join(dataDir, config.SocketName)) {
+			return errors.New("the node here runs, and not as a service; start it again as root, with -isolate")
+		}
+		if err := c.writeIsolation(ctx); err != nil {
+			return err
+		}
+		return c.print("the service isolates projects from its next start on")
+	}
+	client := api.NewClient(connect.DialSocket(filepath.Join(dataDir, config.SocketName), ""))
+	defer client.Close()
+	return connect.PlainError(c.convertServer(ctx, client))
+}
+
+func (c *console) convertServer(ctx context.Context, client *api.Client) error {
+	before, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	switch written, _ := os.ReadFile(filepath.Join(c.boot.folder, isolationFile)); {
+	case err != nil:
+		return err
+	case servers.FindMember(before, before.Node).Isolates && string(written) == isolationText:
+		return c.print("%s isolates projects already", before.Node)
+	case before.Settings[spec.SettingIsolation] != spec.IsolationOn:
+		return errors.New("the cluster is not set to isolate projects; upgrade all servers, then run: meshnode set isolation=on")
+	}
+	if err := servers.CheckSettled(before); err != nil {
+		return err
+	}
+	if err := c.writeIsolation(ctx); err != nil {
+		return err
+	}
+	c.say("restarting the service on %s; open requests may finish", before.Node)
+	if err := c.boot.systemctl(ctx, "restart", unitName); err != nil {
+		return err
+	}
+	if err := servers.AwaitServing(ctx, client, before); err != nil {
+		return err
+	}
+	return c.print("%s isolates projects, and its apps run", before.Node)
+}
+
+func (c *console) writeIsolation(ctx context.Context) error {
+	path := filepath.Join(c.boot.folder, isolationFile)
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), wholefile.Write(path, []byte(isolationText), 0o644)); err != nil {
+		return fmt.Errorf("change the service: %w", err)
+	}
+	return c.boot.systemctl(ctx, "daemon-reload")
+}
+
+// readServicePaths returns the service's data folder, and its PATH if it has one of its own.
+func (c *console) readServicePaths() (dataDir, searchPath string) {
+	_, environ, _ := c.serviceNode()
+	service := console{environ: append(environ, variablesOf(envFile)...)}
+	return cmp.Or(service.getenv("DATA_DIR"), rootData), service.variable("PATH")
+}
+
+func findNodeProgram(searchPath string) string {
+	for _, dir := range filepath.SplitList(searchPath) {
+		if path := filepath.Join(dir, "node"); regular(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+// checkOpenToProjects refuses a path in a closed folder, such as a Node.js that nvm has put into root's home.
+func checkOpenToProjects(paths ...string) error {
+	for _, path := range paths {
+		real, _ := filepath.EvalSymlinks(path) // it need not exist yet
+		for dir := filepath.Dir(cmp.Or(real, path)); len(dir) > 1; dir = filepath.Dir(dir) {
+			if info, err := os.Stat(dir); err == nil && info.Mode()&0o001 == 0 {
+				return fmt.Errorf("the users of projects could not reach %s; move it, or run: chmod o+x %s", path, api.Word(dir))
+			}
+		}
+	}
+	return nil
+}
