@@ -23,6 +23,9 @@ cp /etc/passwd /tmp/passwd
 echo "== .deb"
 manual Debian install
 systemd-analyze verify meshnode.service
+isolation=/etc/systemd/system/meshnode.service.d/isolation.conf
+grep -q MESHNODE_ISOLATE $isolation
+mv $isolation /tmp && dpkg -i ./*.deb && [ ! -e $isolation ] && mv /tmp/isolation.conf $isolation || { echo "an upgrade converts the server"; exit 1; }
 dpkg -c /packages/*.deb
 [ "$(stat -c %a:%U /etc/meshnode/meshnode.env)" = 600:root ]
 [ "$(getent passwd meshnode | cut -d: -f6,7)" = /var/lib/meshnode:/usr/sbin/nologin ]
@@ -35,7 +38,7 @@ answers http://localhost:3000/ || { cat /tmp/said; exit 1; }
 kill -INT $node
 wait $node
 rm -rf /var/lib/meshnode
-# As the service runs it: the same user, variables and command.
+# As a service without isolation runs it: the same user, variables and command.
 install -d -m 0700 -o meshnode /var/lib/meshnode
 printf 'MESHNODE_JOIN=10.0.0.1:7946\nMESHNODE_KEY=%s\n' "$(meshnode keygen)" >>/etc/meshnode/meshnode.env
 (

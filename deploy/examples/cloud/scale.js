@@ -1,6 +1,8 @@
 'use strict';
 // Creates and removes temporary servers as the load rises and falls. DESIGN.md has the rules.
 const { spawn } = require('node:child_process');
+const fs = require('node:fs');
+const { tmpdir } = require('node:os');
 const { Permanent, cluster, main, need, output, run, sleep } = require('./common.js');
 const { Demand } = require('./demand.js');
 
@@ -20,13 +22,25 @@ function readNumber(name, fallback, least, most) {
 }
 
 // runCommand runs CREATE or REMOVE. Its output goes to the job's log.
-function runCommand(variable, name) {
+function runCommand(variable, name, more) {
   return new Promise((resolve, reject) => {
-    const options = { env: { ...process.env, NAME: name }, stdio: ['ignore', 'inherit', 'inherit'] };
+    const options = { env: { ...process.env, NAME: name, ...more }, stdio: ['ignore', 'inherit', 'inherit'] };
     spawn('sh', ['-c', need(variable)], { ...options, timeout: COMMAND_LIMIT * 1000, killSignal: 'SIGKILL' })
       .on('error', reject)
       .on('exit', (code, signal) => (code === 0 ? resolve() : reject(new Error(`${variable} has ended with ${signal ?? `exit code ${code}`}`))));
   });
+}
+
+// createServer puts the cluster key into a file only while CREATE runs, and outside the release.
+async function createServer(name) {
+  if (!process.env.CLUSTER_KEY) return runCommand('CREATE', name);
+  const folder = fs.mkdtempSync(`${tmpdir()}/scale-`);
+  try {
+    fs.writeFileSync(`${folder}/user-data`, fs.readFileSync('cloud-init.yaml', 'utf8').replaceAll('mk1-...', process.env.CLUSTER_KEY.trim()));
+    return await runCommand('CREATE', name, { USER_DATA: `${folder}/user-data` });
+  } finally {
+    fs.rmSync(folder, { recursive: true });
+  }
 }
 
 // Slot is one of the job's server names, and what may exist under it.
@@ -60,7 +74,7 @@ class Slot {
     this.state = 'booting';
     this.#start('create', `creating ${this.name}: ${why}`, async () => {
       try {
-        await runCommand('CREATE', this.name);
+        await createServer(this.name);
         this.removeAt = now() + this.bootTime;
       } catch (err) { // the server may exist all the same
         this.removeAt = Math.min(this.removeAt, now() + this.bootTime);
