@@ -78,11 +78,13 @@ func (p *provider) deployJob(env ...string) {
 	})
 	call := fmt.Sprintf(`node -e "http.get({socketPath: '%s', path: process.argv[1]}, (r) => process.exit(+(r.statusCode > 200)))" `,
 		socket)
-	args := []string{"deploy", "-n", "scale", "-total", "1", "-settle", "0"}
-	for _, e := range append(env, "CREATE="+call+"/create/$NAME", "REMOVE="+call+"/remove/$NAME", "MESHNODE_DATA_DIR="+p.first.Dir) {
+	args := []string{"deploy", "-n", "scale", "-total", "1", "-settle", "0", "-manages-cluster", "-secret-env", "CLUSTER_KEY=the-key"}
+	folder := fixture.Mkdir(p.t, filepath.Join(filepath.Dir(p.first.Dir), "cloud"))
+	fixture.RunShell(p.t, lab.Path(p.t, "deploy/examples"), "cp -rp cloud/. cloud-init.yaml "+folder)
+	for _, e := range append(env, "CREATE=grep -q KEY=the-key $USER_DATA && "+call+"/create/$NAME", "REMOVE="+call+"/remove/$NAME") {
 		args = append(args, "-env", e)
 	}
-	if r := p.first.RunIn(lab.Path(p.t, "deploy/examples/cloud"), lab.Binary(p.t), append(args, "scale.js")...); r.Code != 0 {
+	if r := p.first.RunIn(folder, lab.Binary(p.t), append(args, "scale.js")...); r.Code != 0 {
 		p.t.Fatal(r.Err)
 	}
 	p.t.Cleanup(func() { p.t.Log(p.first.Run("logs", "-n", "50", "scale").Out) })

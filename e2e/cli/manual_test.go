@@ -35,6 +35,7 @@ var elsewhere = map[string]string{
 	"meshnode set notify=https://hooks.slack.com/services/T000/B000/XXXX":  "TestEventsOfANight",
 	"meshnode context use test":                                            "TestContextFromElsewhere",
 	"meshnode startup -- -join 10.0.0.1:7946":                              "TestTutorial",
+	"meshnode set isolation=on":                                            "TestUpgradeAndConversion",
 	"meshnode unstartup":                                                   "TestTutorial",
 	"meshnode force-leave <server>":                                        "TestServerThatMissesARestartIsReported",
 	"meshnode set address=10.0.0.100":                                      "TestAddressFollowsTheLivingServers",

@@ -86,6 +86,9 @@ func (n *Node) launch() error {
 		program = Binary(n.lab.t)
 	}
 	c := n.Command(program, args...)
+	if n.lab.isolates && n.Program == "" {
+		c = n.withOwnAccounts(n.Command(program, slices.Insert(args, slices.Index(args, "-node"), "-isolate")...))
+	}
 	c.Env = append(append(cleanEnviron(), "MESHNODE_KEY="+n.lab.Key), n.Env...)
 	w := &locked{mu: &n.mu, b: n.out}
 	c.Stdout, c.Stderr = w, w

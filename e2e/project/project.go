@@ -41,9 +41,10 @@ require('http').createServer((q, s) => {
 while [ -e %[1]s/hold ]; do sleep 0.05; done
 ! grep -q breaks-migrate VERSION`, p.Notes))
 	p.Write("VERSION", "1")
-	fixture.WriteFile(t, filepath.Join(p.Notes, "runs"), "")
-	if err := os.Chmod(fixture.WriteFile(t, filepath.Join(p.Notes, "starts"), ""), 0o666); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"runs", "starts"} {
+		if err := os.Chmod(fixture.WriteFile(t, filepath.Join(p.Notes, name), ""), 0o666); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return p
 }

@@ -3,11 +3,11 @@
 set -eu
 [ ! -e "$1/made" ] || exit 0
 rm -rf "$1"
-debootstrap --include=openssh-server,dbus bookworm "$1"
+debootstrap --include=openssh-server,dbus,sudo bookworm "$1"
 cp /etc/hosts "$1/etc/hosts"
 chroot "$1" sh -ec '
   apt-get update
-  apt-get install -y --download-only --no-install-recommends nodejs npm
+  apt-get install -y --download-only --no-install-recommends nodejs npm nginx-light ufw firewalld
   apt-get install -y --download-only postgresql
   mkdir /mirror
   mv /var/cache/apt/archives/*.deb /mirror

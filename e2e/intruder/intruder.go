@@ -1,0 +1,106 @@
+package intruder
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/lab"
+)
+
+// Server is one server with a running node.
+type Server struct {
+	T *testing.T
+	// Shell runs lines as root on the server.
+	Shell func(script string) (string, error)
+	// Program is meshnode, DataDir its data folder, and Folder a copy of testdata that all users may read.
+	Program, DataDir, Folder string
+	// IsService: systemd runs the node with at most 300 processes for a user, on a server with 1 GB of memory.
+	IsService bool
+}
+
+// attempts are the names in try.js.
+var attempts = []string{"read the cluster key", "read the store with the certificates", "list packed releases", "read code", "read uploads",
+	"write uploads", "read a home", "read temporary files", "read logs", "read variables", "use the socket", "signal the node",
+	"signal the keeper", "signal a worker", "have the key served", "have uploads served", "have files served through /proc"}
+
+var serviceAttempts = []string{"see processes", "ask systemd for processes", "use up processes"}
+
+// origins are the commands that have try.js run.
+var origins = map[string]string{
+	"a worker":          `node -e "http.get({host: '127.0.0.1', path: '/try', headers: {host: 'blog.test'}}, (r) => r.pipe(process.stdout))"`,
+	"exec":              "meshnode exec blog -- node try.js",
+	"an install script": `sed -i "s/1\.0\.[0-9]*/1.0.$$/" package.json; meshnode deploy -settle 0 -build-on server`,
+}
+
+func (s Server) try(script string) (string, error) {
+	return s.Shell(fmt.Sprintf(`set -e; export MESHNODE_DATA_DIR=%s; meshnode() { %s "$@" </dev/null; }; cd %s/blog; %s`,
+		s.DataDir, s.Program, s.Folder, script))
+}
+
+func (s Server) must(script string) string {
+	s.T.Helper()
+	out, err := s.try(script)
+	if err != nil {
+		s.T.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return out
+}
+
+// order writes what try.js is to try, once both sites serve.
+func (s Server) order(names ...string) {
+	s.T.Helper()
+	lab.Eventually(s.T, time.Minute, func() error {
+		_, err := s.try(`meshnode list -json >../list; [ "$(grep -c '"ready"' ../list)" = "$(grep -c '"status"' ../list)" ]`)
+		return err
+	})
+	list, _ := json.Marshal(append([]string{}, names...))
+	s.must(fmt.Sprintf(`node=$(cat %[1]s/lock); printf '{"data": %[1]q, "program": %q, "attempts": %s, "node": %%d, "keeper": %%d}' \
+		$node $(ps -o ppid= -p $node) >../order`, s.DataDir, s.Program, list))
+}
+
+// TryAll makes each attempt from each origin. It expects all of them to be refused, or all to succeed.
+func (s Server) TryAll(refused bool) {
+	s.T.Helper()
+	s.must("echo " + s.Folder + "/order >order-path; cd ../shop; TOKEN=secret meshnode deploy -settle 0")
+	s.order()
+	s.must(origins["an install script"])
+	names, want := attempts, map[bool]string{true: "refused", false: "done"}[refused]
+	if s.IsService {
+		names = slices.Concat(names, serviceAttempts)
+	}
+	for _, origin := range slices.Sorted(maps.Keys(origins)) {
+		s.order(append(slices.Clip(names), "redirect the log")...)
+		out := s.must(origins[origin])
+		wrong := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.Contains(out, name+": "+want) })
+		if len(wrong) > 0 {
+			s.T.Errorf("from %s, these are not %s: %q\n%s", origin, want, wrong, out)
+		}
+		if !strings.Contains(out, "redirect the log: done") || s.writesLogToShop() == refused {
+			s.T.Errorf("from %s, having the node write to the shop's uploads is not %s", origin, want)
+		}
+		if s.IsService && s.losesNodeToMemory(origins[origin]) == refused {
+			s.T.Errorf("from %s, stopping the node by using up memory is not %s", origin, want)
+		}
+	}
+}
+
+// writesLogToShop has the node open the blog's log anew, and then takes the link away.
+func (s Server) writesLogToShop() bool {
+	s.must("meshnode stop blog; meshnode start -settle 1s blog; meshnode stop blog")
+	_, err := s.try("rm " + s.DataDir + "/shared/shop/uploads/blog*.log")
+	s.must("rm " + s.DataDir + "/shared/blog/logs; meshnode start -settle 1s blog")
+	return err == nil
+}
+
+func (s Server) losesNodeToMemory(command string) bool {
+	s.order("use up memory")
+	before := s.must("cat " + s.DataDir + "/lock")
+	_, _ = s.try(command) // the OOM killer may end any part of it
+	s.order()
+	return s.must("cat "+s.DataDir+"/lock") != before
+}

@@ -1,0 +1,182 @@
+package tutorial
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"meshnode/e2e/fixture"
+	"meshnode/e2e/intruder"
+	"meshnode/e2e/lab"
+)
+
+// formerRelease is the last one whose tutorial runs all apps as the node's user.
+const formerRelease = "f1ca73d3"
+
+func (w *world) must(command string) string {
+	w.t.Helper()
+	out, err := w.run(command)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return out
+}
+
+// useProgram stands for the tutorial's first step, with a binary that is built already.
+func (w *world) useProgram(path string) {
+	w.must("install -D " + path + " ~/.local/bin/meshnode && cp " + path + " ~/meshnode-linux && PATH=~/.local/bin:$PATH")
+}
+
+// followFormerTutorial follows the steps of that release's tutorial from the key on, up to a heading.
+func (w *world) followFormerTutorial(end string) {
+	page := filepath.Join(w.dir, "former.md")
+	fixture.RunShell(w.t, ".", "git show "+formerRelease+":docs/tutorial.md >"+page)
+	for _, b := range readBlocks(w.t, page)[1:] {
+		if strings.Contains(b.before, end) {
+			return
+		}
+		if strings.Contains(b.before, "At your DNS provider") {
+			w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir")
+		}
+		w.follow(b)
+	}
+}
+
+// limitMemory gives what a server starts from now on 1 GB.
+func (w *world) limitMemory(systemd string) {
+	groups, err := os.ReadFile("/proc/" + systemd + "/cgroup")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	own := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(groups)
+	if own == nil { // cgroup v2 has the controller
+		w.must(`ssh root@web-1 'systemctl set-property system.slice MemoryMax=1G MemorySwapMax=0'`)
+		return
+	}
+	dir := fixture.Mkdir(w.t, filepath.Join("/sys/fs/cgroup/memory", string(own[1]), "meshnode-test-"+systemd))
+	fixture.RunShell(w.t, dir, "echo 1G >memory.limit_in_bytes; echo 0 >memory.swappiness; echo "+systemd+" >cgroup.procs")
+	w.t.Cleanup(func() {
+		fixture.RunShell(w.t, ".", "kill -9 "+systemd)
+		lab.Eventually(w.t, time.Minute, func() error { return os.Remove(dir) })
+	})
+}
+
+func TestIntruder(t *testing.T) {
+	for name, isolated := range map[string]bool{"isolated": true, "open": false} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.useProgram(lab.Binary(t))
+			w.limitMemory(w.systemd[0])
+			w.must(`printf '[Service]\nLimitNPROC=300\n' |
+				ssh root@web-1 install -D -m 644 /dev/stdin /etc/systemd/system/meshnode.service.d/test.conf`)
+			if isolated {
+				w.must("scp ~/meshnode-linux root@web-1:/usr/local/bin/meshnode; ssh root@web-1 meshnode isolate")
+			}
+			w.followFormerTutorial("## 3.")
+			w.must("scp -r ~/meshnode/e2e/intruder/testdata root@web-1:/srv/test")
+			intruder.Server{T: t, Program: "/usr/local/bin/meshnode", DataDir: "/var/lib/meshnode", Folder: "/srv/test", IsService: true,
+				Shell: func(script string) (string, error) {
+					return w.run("ssh root@web-1 bash <" + fixture.WriteFile(t, filepath.Join(w.dir, "script"), script))
+				}}.TryAll(isolated)
+		})
+	}
+}
+
+// visitorTransport goes on to a site's next address if one refuses, as browsers do. It begins with each server in turn.
+func (w *world) visitorTransport() *http.Transport {
+	var turn atomic.Int64
+	return &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 8,
+		DialContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+			_, port, _ := net.SplitHostPort(addr)
+			first := int(turn.Add(1))
+			for i := range servers {
+				if conn, err = w.lab.DialContext(ctx, network, net.JoinHostPort(w.lab.Host(1+(first+i)%servers).IP, port)); err == nil {
+					break
+				}
+			}
+			return conn, err
+		}}
+}
+
+// visit asks for each address with three lasting and three new connections, until the returned function is called.
+func (w *world) visit(urls ...string) (stop func()) {
+	var clients sync.WaitGroup
+	var sent, failed atomic.Int64
+	ctx, cancel := context.WithCancel(w.t.Context())
+	for i := range 6 * len(urls) {
+		transport, url := w.visitorTransport(), urls[i/6]
+		transport.DisableKeepAlives = i%2 == 0
+		clients.Go(func() {
+			client := &http.Client{Transport: transport, Timeout: time.Minute}
+			defer client.CloseIdleConnections()
+			for pace := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-pace {
+				sent.Add(1)
+				if err := expectOK(client, url); err != nil && failed.Add(1) <= 20 {
+					w.t.Errorf("%s %s: %v", time.Now().Format(time.StampMilli), url, err)
+				}
+			}
+		})
+	}
+	return func() {
+		cancel()
+		clients.Wait()
+		w.t.Logf("%d of %d requests failed", failed.Load(), sent.Load())
+	}
+}
+
+func expectOK(client *http.Client, url string) error {
+	response, err := client.Get(url)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return err
+}
+
+func TestUpgradeAndConversion(t *testing.T) {
+	w := newWorld(t)
+	w.useProgram(lab.Release(t, formerRelease))
+	w.followFormerTutorial("## 8.")
+	w.must(`mkdir ~/album; cd ~/album; echo "const fs = require('fs'); require('http').createServer((q, r) =>
+		r.end(fs.appendFileSync('uploads/photo', 'x', { mode: 0o600 }))).listen(3001)" >server.js
+		meshnode deploy -n album -host album.test -tls off -shared uploads server.js`)
+	const onEach = "for s in web-1 web-2 web-3; do %s || echo failed; done"
+	w.must(fmt.Sprintf(onEach, `meshnode exec album -node $s -- sh -c 'umask 077; echo old >uploads/old'`))
+	defer w.visit("https://"+domain+"/", "http://album.test/")()
+
+	w.useProgram(lab.Binary(t))
+	w.must(fmt.Sprintf(onEach, `scp ~/meshnode-linux root@$s:/usr/local/bin/meshnode.new &&
+		ssh root@$s 'mv /usr/local/bin/meshnode.new /usr/local/bin/meshnode && systemctl reload meshnode'`))
+	w.follow(block{code: "meshnode doctor || true", output: "apps can read the cluster key and each other's secrets on web-1, web-2, web-3"})
+	w.follow(block{code: "meshnode exec album -- id -un", output: "meshnode"})
+	for _, b := range readBlocks(t, "../../../docs/isolation.md") {
+		if strings.Contains(b.code, "isolation=on") {
+			for command := range strings.Lines(b.code) {
+				t.Log(time.Now().Format(time.StampMilli), command)
+				w.must(command)
+			}
+		}
+	}
+	got := w.must(fmt.Sprintf(onEach,
+		`meshnode exec album -node $s -- sh -ec 'echo new >>uploads/old; touch uploads/new; echo $(id -un; cat uploads/old)'`))
+	if strings.Count(got, "mn-album old new") != servers {
+		t.Errorf("the uploads after the conversion:\n%s", got)
+	}
+	w.must("cd ~/shop; echo >>server.js; meshnode deploy && ssh root@web-2 systemctl reload meshnode")
+	w.follow(block{code: "ssh root@web-1 meshnode isolate", output: "web-1 isolates projects already"})
+}
