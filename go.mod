@@ -8,6 +8,9 @@ ignore ./e2e/long
 // Some packages of npm contain Go code.
 ignore node_modules
 
+// The tests keep whole disks of servers there.
+ignore ./bin
+
 require (
 	github.com/GehirnInc/crypt v0.0.0-20230320061759-8cc1b52080c5
 	github.com/Masterminds/semver/v3 v3.5.0

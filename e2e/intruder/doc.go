@@ -2,5 +2,5 @@
 //
 // Concurrency: a Server belongs to the test that made it.
 //
-// Read intruder.go, then testdata/blog/try.js.
+// Read intruder.go. The attempts are in the blog's folder of testdata.
 package intruder
