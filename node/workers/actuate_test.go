@@ -14,6 +14,7 @@ import (
 	"meshnode/node/reconcile"
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/output"
+	"meshnode/node/workers/delivery"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -111,7 +112,8 @@ func TestNoWorkerWithoutItsSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		asked := 0
-		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(), Secrets: func(spec.App) ([]string, error) { asked++; return nil, errors.New("sealed") }})
+		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(), Files: new(delivery.Delivery),
+			Secrets: func(spec.App) ([]string, error) { asked++; return nil, errors.New("sealed") }})
 		w.Do(reconcile.Step{App: "web"})
 		if asked != 1 {
 			t.Errorf("its secrets were asked for %d times", asked)

@@ -11,6 +11,7 @@ import (
 
 func TestVersionThatAnAppNeeds(t *testing.T) {
 	for want, apps := range map[int]string{
+		13: "'process':{'manages_cluster':true}",
 		11: "'web':{'assets':{'keep_seconds':1}}", 10: "'service':{'one_primary':true} 'service':{'serves':'redis-primary'}",
 		9: "'wave':{'percent':1} 'project':'p' 'step':{'state':'done'}", 8: "'web':{'own_port_closed':true}",
 		7: "'web':{'paths':['=/a']} 'service':{'serves':'x'} 'web':{'protocol':'grpc'} 'process':{'typed':['a']}",
