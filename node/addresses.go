@@ -52,7 +52,9 @@ func (n *Node) serveAddresses(ctx context.Context) {
 		if len(n.cluster.State().FloatingAddresses()) == 0 {
 			n.addresses.Serve(address.Reach{})
 		} else {
-			n.addresses.Serve(n.measureReach())
+			reach := n.measureReach()
+			reach.Unserved += n.plane.CountClosedPorts()
+			n.addresses.Serve(reach)
 			next, changed = time.After(reachEvery), nil
 		}
 		select {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 
+	"meshnode/node/host/dns"
+
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/cluster/join"
@@ -33,7 +35,8 @@ func (n *Node) openStore(context.Context) error {
 		return n.control.Gather(ctx, scope)
 	}
 	n.leader = leader.New(leader.Options{Cluster: n.cluster, All: gather, Logger: n.log, Metrics: n.tele.Metrics})
-	n.certs = certs.New(certs.Options{Cluster: n.cluster, Keys: n.joiner.Keys, Environ: supervisor.Foreign(), Older: func(ctx context.Context) []string { return n.control.Older(ctx) }, Logger: n.log})
+	n.certs = certs.New(certs.Options{Cluster: n.cluster, Keys: n.joiner.Keys, Environ: supervisor.Foreign(), FindAddresses: dns.FindAll,
+		Older: func(ctx context.Context) []string { return n.control.Older(ctx) }, Logger: n.log})
 	raft := &guarded{Listener: n.cluster.Mux.Listen(mux.Raft), allow: func(who mux.Identity) bool { return n.mayRaft(who.ID) }, ready: make(chan struct{})}
 	st, err := store.Open(store.Options{ID: n.cluster.ID, Addr: n.joiner.Addr, Dir: n.dir.Path("raft"), Listener: raft,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {

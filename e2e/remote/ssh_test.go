@@ -24,8 +24,9 @@ func (m *laptop) useSSH(nodes []*lab.Node) {
 		t.Skip("needs: apt-get install openssh-server")
 	}
 	fixture.RunShell(t, keys, "ssh-keygen -q -t ed25519 -N '' -f id")
-	fixture.WriteExecutable(t, filepath.Join(keys, "ssh"), fmt.Appendf(nil, "#!/bin/sh\necho >>%s/logins\nexec %s -F none -i %[1]s/id "+
-		"-o UserKnownHostsFile=%[1]s/known -o StrictHostKeyChecking=accept-new -o BatchMode=yes \"$@\"\n", keys, ssh), 0o700)
+	fixture.WriteExecutable(t, filepath.Join(keys, "ssh"), fmt.Appendf(nil,
+		"#!/bin/sh\n[ $1 = -G ] || echo >>%s/logins\nexec %s -F none -i %[1]s/id "+
+			"-o UserKnownHostsFile=%[1]s/known -o StrictHostKeyChecking=accept-new -o BatchMode=yes \"$@\"\n", keys, ssh), 0o700)
 	m.env = append(m.env, "KEYS="+keys, "PATH="+keys+":"+filepath.Dir(lab.PortableClient(t))+":"+os.Getenv("PATH"))
 	line := "meshnode context add prod"
 	for _, n := range nodes {

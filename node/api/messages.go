@@ -56,6 +56,7 @@ type Standing struct {
 	Drained   bool     `json:"drained,omitempty"`    // meshnode drain has taken its workers away
 	Temporary bool     `json:"temporary,omitempty"`  // it was started with -temporary
 	Isolates  bool     `json:"isolates,omitempty"`   // each project runs as a user of its own there
+	IPs       []string `json:"ips,omitempty"`        // the addresses of its interfaces, at most 16
 	// SharedFolders are the projects of which it has shared files on its disk.
 	SharedFolders []string `json:"shared_folders,omitempty"`
 	Free          *Free    `json:"free,omitempty"` // missing if it does not answer

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster/advertise"
 	"meshnode/node/config/foldername"
 	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
@@ -72,6 +73,7 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Exits = slices.DeleteFunc(c.o.Insights.exits.list(c.cluster.Node, state.Apps),
 			func(x api.Exit) bool { return !scope.Has(x.App) })
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
+		out.Member.IPs = listOwnIPs()
 		out.Member.Free = measureFree(c.o.Folder.Dir)
 		out.Warnings = c.warnings(out, scope)
 		out.Traffic, out.FirstSeen = c.o.Insights.Monitor.Traffic(scope), c.o.Insights.Watcher.FirstSeen()
@@ -262,4 +264,13 @@ func failure(s supervisor.Status) string {
 		what += ": " + h
 	}
 	return what
+}
+
+func listOwnIPs() (ips []string) {
+	const most = 16
+	host, _ := advertise.ReadHost() // then none are shown
+	for _, ip := range host.ListGood() {
+		ips = append(ips, ip.String())
+	}
+	return ips[:min(len(ips), most)]
 }

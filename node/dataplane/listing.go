@@ -11,6 +11,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/supervisor"
+	"meshnode/store/spec"
 )
 
 // Listeners are the client addresses that are open here, and those that could not be opened, by app and address.
@@ -84,4 +85,15 @@ func (p *Plane) why(key string, err error) string {
 		return e.Error()
 	}
 	return err.Error()
+}
+
+// CountClosedPorts returns how many ports for outside clients could not be opened here.
+func (p *Plane) CountClosedPorts() int {
+	count, apps := len(p.requests.warnings()), p.cluster.State().Apps
+	for k := range p.routes.faults() {
+		if app := apps.Named(k.app); !app.Stopped && app.Tier() == spec.TierFront {
+			count++
+		}
+	}
+	return count
 }

@@ -93,7 +93,8 @@ func (t *target) client(c *console) (*api.Client, error) {
 	}
 	path := t.socket(c)
 	if !local.HasNode && t.addr+t.dataDir+c.getenv("ADDR")+c.getenv("DATA_DIR")+t.passed == "" && !exists(path) {
-		return nil, errors.New("no context is in use, and this program has no node; add one: meshnode context add prod ssh://root@web-1")
+		return nil, errors.New("no context is in use, and this program has no node; set up a server: meshnode server add root@web-1; " +
+			"or name a cluster: meshnode context add prod ssh://root@web-1")
 	}
 	client := api.NewClient(c.places.dial(path, t.passed))
 	if t.passed != "" {

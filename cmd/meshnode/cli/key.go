@@ -42,6 +42,7 @@ func keyVerb() verb {
 
 func (t *target) rotate(ctx context.Context, c *console, client *api.Client, force bool) error {
 	r, err := api.Ask(ctx, client, api.OpRotateKey, api.RotateRequest{Force: force})
+	isSaved := err == nil && t.renewSavedKey(ctx, c)
 	switch {
 	case err != nil:
 		return err
@@ -55,7 +56,9 @@ func (t *target) rotate(ctx context.Context, c *console, client *api.Client, for
 	if len(r.Operators) > 0 {
 		text += "; to be given another certificate: " + strings.Join(r.Operators, ", ")
 	}
-	c.say("keep a copy of the new key, cluster.key in a server's data folder: later backups need it. Keep the former one for earlier " +
-		"backups")
+	if !isSaved {
+		c.say("keep a copy of the new key, cluster.key in a server's data folder: later backups need it. Keep the former one for earlier " +
+			"backups")
+	}
 	return c.print("%s", text)
 }

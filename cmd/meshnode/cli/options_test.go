@@ -30,7 +30,7 @@ const optionLines = `
 -drain-timeout 1m|-drain-timeout 0s
 -kill-timeout 1h|-k 1500|-k soon|-kill-timeout 0
 -namespace shop|-namespace -x
--user www|-uid 33|-u www -user app|-user a/b
+-user www|-uid 33|-u www -user app|-user a/b|-manages-cluster
 -group www|-gid 33|-group a/b
 -execute-command|-x -i 1|-x -i 1 -order start-first|-x -mode port -i 1|-x -mode cluster|-x -i 1 binary
 -stop-signal int|-stop-signal SIGHUP|-stop-signal kill

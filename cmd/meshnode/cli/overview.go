@@ -18,7 +18,8 @@ func commandGroups() []commandGroup {
 		{"Apps", "start stop restart delete list releases promote split env serve run signal reset pid"},
 		{"App files", "validate plan apply import"},
 		{"Diagnosis", "doctor top explain audit flush reloadLogs"},
-		{"Servers", "startup unstartup isolate members token admit drain leave force-leave upgrade kill"},
+		{"Servers", "server members drain leave force-leave token admit"},
+		{"One server", "startup unstartup isolate upgrade kill"},
 		{"Cluster", "set cert snapshot recover keygen key"},
 		{"Access", "context operator whoami"},
 		{"Other", "help version completion jlist save resurrect"},
@@ -56,8 +57,9 @@ func (c *console) helpOverview(all bool) error {
 	}
 	b.WriteString(`
 Examples:
-  meshnode -join 10.0.0.1   found or join its cluster; -temporary for a busy hour
-  meshnode deploy           run the app of this folder on every server
+  meshnode server add root@web-1  set up a server over SSH
+  meshnode -join 10.0.0.1         on a server: join; -temporary for a busy hour
+  meshnode deploy                 run the app of this folder on every server
 
 Help on a command: meshnode help <command>
 `)

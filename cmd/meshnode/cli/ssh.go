@@ -63,7 +63,8 @@ func relay(ctx context.Context, c *console, args []string) error {
 	dial := connect.DialSocket(socket, "")
 	err := connect.PlainError(connect.CheckNode(ctx, dial))
 	if errors.Is(err, os.ErrPermission) && os.Geteuid() != 0 {
-		c.say("meshnode: this user may not open %s; log in as root or as the node's user, or allow sudo without a password", socket)
+		c.say("meshnode: this user may not open %s; log in as root or as the node's user, allow sudo without a password, "+
+			"or run meshnode server add with this login", socket)
 		return local.RerunAsRoot(c.environ, connect.RelayVerb, "-addr", socket)
 	} else if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("no node is running with the socket %s; for another data folder, write ssh://host/data/folder", socket)

@@ -12,6 +12,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
+	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/node/config/appfile"
@@ -50,7 +51,7 @@ func verbs() []verb {
 		execVerb(), pidVerb(), signalVerb(), resetVerb(),
 		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(),
 		tokenVerb(), keyVerb(), certVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(),
-		isolateVerb(), drainVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
+		serverVerb(), isolateVerb(), drainVerb(), leaveVerb(), forceLeaveVerb(), upgradeVerb(), snapshotVerb(), recoverVerb(),
 		keygenVerb(), completionVerb(), versionVerb(), helpVerb(), killVerb(), jlistVerb(), saveVerb(), resurrectVerb(),
 	}
 }
@@ -82,6 +83,9 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 	}
 	if args[0] == connect.RelayVerb {
 		return relay(ctx, c, args[1:])
+	}
+	if args[0] == setup.AgentVerb {
+		return runAgent(ctx, c, args[1:])
 	}
 	v, ok := findVerb(args[0])
 	if !ok {

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"meshnode/store/wholefile"
 )
@@ -127,4 +128,28 @@ func (s ContextStore) write(path, text string) error {
 		return fmt.Errorf("write the context: %w", err)
 	}
 	return nil
+}
+
+// KeyPath returns the file with a context's cluster key. It outlasts the context, because backups need it.
+func (s ContextStore) KeyPath(name string) string { return filepath.Join(s.Folder, name+".key") }
+
+// LoadKey returns a context's cluster key; "" if none is saved.
+func (s ContextStore) LoadKey(name string) (string, error) {
+	text, err := os.ReadFile(s.KeyPath(name))
+	if errors.Is(err, fs.ErrNotExist) || s.Folder == "" {
+		return "", nil
+	}
+	return strings.TrimSpace(string(text)), err
+}
+
+// SaveKey reports whether the key is new here. A former one stays beside it, for earlier backups.
+func (s ContextStore) SaveKey(name, key string) (isNew bool, err error) {
+	former, err := s.LoadKey(name)
+	if err == nil && former != "" && former != key {
+		err = s.write(s.KeyPath(name)+time.Now().UTC().Format(".until-2006-01-02T150405.000"), former+"\n")
+	}
+	if err != nil || former == key {
+		return false, err
+	}
+	return true, s.write(s.KeyPath(name), key+"\n")
 }

@@ -4,5 +4,5 @@
 //
 // Errors: a *DialError is a whole sentence for the operator.
 //
-// Read dial.go, certificate.go, sshaddress.go, tunnel.go and relay.go (the two ends of SSH), then contexts.go.
+// Read dial.go, certificate.go, sshaddress.go, login.go, tunnel.go and relay.go (the two ends of SSH), then contexts.go.
 package connect

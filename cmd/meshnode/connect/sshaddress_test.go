@@ -22,7 +22,7 @@ func TestSSHAddresses(t *testing.T) {
 		if want == "" && (err == nil || strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%s: %+v, %v", addr, a, err)
 		}
-		if got := strings.Join(a.arguments(), " "); want != "" && !strings.HasSuffix(got, "RemoteCommand=none "+want) {
+		if got := strings.Join(a.arguments(a.relayCommand()), " "); want != "" && !strings.HasSuffix(got, "RemoteCommand=none "+want) {
 			t.Errorf("%s: %s, %v", addr, got, err)
 		}
 	}
@@ -35,12 +35,21 @@ func TestFailedLoginIsExplained(t *testing.T) {
 	}{
 		{127, "sh: meshnode: not found\n", "meshnode is not in the PATH"}, {3, "", "ssh has ended with exit code 3"},
 		{2, `meshnode: there is no verb "ssh-relay"`, "it runs an older version"}, {1, "hello\nmeshnode: a\nb\n", "a; b"},
-		{255, strings.Repeat("banner\n", 1000) + "meshnode: a\r\nssh: refused.\r\n", "refused"},
+		{255, strings.Repeat("banner\n", 1000) + "meshnode: a\r\nssh: refused.\r\n", "banner; meshnode: a; refused"},
 	} {
-		var m loginMessages
-		_, _ = m.Write([]byte(tt.said))
-		if got := m.explain(tt.code).Error(); !strings.HasPrefix(got, tt.want) {
+		if got := explainMissingRelay(&loginError{code: tt.code, errors: tt.said}).Error(); !strings.HasPrefix(got, tt.want) {
 			t.Errorf("exit code %d: got %q, want %q", tt.code, got, tt.want)
+		}
+	}
+}
+
+func TestUsersTimeoutsCount(t *testing.T) {
+	for line, want := range map[string]string{"connecttimeout none": "-o ConnectTimeout=5 -o ServerAliveInterval=5",
+		"connecttimeout 60": "-o ServerAliveInterval=5", "proxyjump gate": "-o ServerAliveInterval=5",
+		"serveraliveinterval 60": "-o ConnectTimeout=5"} {
+		keyword, value, _ := strings.Cut(line, " ")
+		if got := strings.Join(chooseTimeouts(map[string]string{keyword: value}, serverTime), " "); got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ package local
 import (
 	"context"
 	"net"
+	"net/netip"
 	"time"
 
 	"meshnode/node/api"
@@ -34,3 +35,6 @@ func EndProcess(_ context.Context, _ int, _, _ time.Duration) error { return Err
 
 // RerunAsRoot fails with ErrClientOnly.
 func RerunAsRoot([]string, ...string) error { return ErrClientOnly }
+
+// ListAddresses finds none, because this machine is no server.
+func ListAddresses() []netip.Addr { return nil }

@@ -5,6 +5,7 @@ package local
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/signal"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 
 	"meshnode/node"
 	"meshnode/node/api"
+	"meshnode/node/cluster/advertise"
 	"meshnode/node/config"
 	"meshnode/node/control/doctor"
 	"meshnode/node/supervisor/keeper"
@@ -79,3 +81,9 @@ func appToPut(ctx context.Context, o NodeOptions, client *keeper.Client) (*spec.
 // outlivePipes keeps the node alive when the program that reads its output is gone. The signal is caught and not
 // ignored, as workers would inherit the latter.
 func outlivePipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+
+// ListAddresses returns the addresses that this server could tell others, the best first.
+func ListAddresses() []netip.Addr {
+	host, _ := advertise.ReadHost() // then it has none
+	return host.ListGood()
+}

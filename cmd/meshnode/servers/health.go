@@ -62,12 +62,16 @@ func checkServing(before, now api.Status) error {
 }
 
 // AwaitServing returns when the server that a client talks to is a member, and the apps have their workers as they had before.
-func AwaitServing(ctx context.Context, client *api.Client, before api.Status) (lack error) {
+func AwaitServing(ctx context.Context, client *api.Client, before api.Status) error {
+	return awaitStatus(ctx, client, func(now api.Status) error { return checkServing(before, now) })
+}
+
+func awaitStatus(ctx context.Context, client *api.Client, check func(api.Status) error) (lack error) {
 	bounded, cancel := context.WithTimeout(ctx, servingLimit)
 	defer cancel()
 	for now, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
 		if err == nil {
-			err = checkServing(before, now)
+			err = check(now)
 		}
 		if err == nil {
 			return nil
@@ -75,5 +79,5 @@ func AwaitServing(ctx context.Context, client *api.Client, before api.Status) (l
 			lack = connect.PlainError(err)
 		}
 	}
-	return cmp.Or(ctx.Err(), fmt.Errorf("the server does not serve after %s: %w", servingLimit, cmp.Or(lack, bounded.Err())))
+	return cmp.Or(ctx.Err(), fmt.Errorf("after %s, %w", servingLimit, cmp.Or(lack, bounded.Err())))
 }

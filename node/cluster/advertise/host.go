@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"meshnode/node/host/dns"
 )
 
 // Address is an address on one of this server's interfaces.
@@ -30,10 +32,7 @@ func (a Address) isGuestBridge() bool {
 // isPoor reports whether the address is a last resort.
 func (a Address) isPoor() bool { return a.Down || a.Expiring || a.isGuestBridge() }
 
-func (a Address) isPublic() bool {
-	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598; Tailscale uses it
-	return !a.Prefix.Addr().IsPrivate() && !shared.Contains(a.Prefix.Addr())
-}
+func (a Address) isPublic() bool { return dns.IsPublic(a.Prefix.Addr()) }
 
 // compare puts the better address first.
 func compare(a, b Address) int {
@@ -58,6 +57,16 @@ func (h Host) findBest(matches func(Address) bool) netip.Addr {
 		return netip.Addr{}
 	}
 	return slices.MinFunc(found, compare).Prefix.Addr()
+}
+
+// ListGood returns the addresses that are no last resort, the best first.
+func (h Host) ListGood() (good []netip.Addr) {
+	for _, a := range slices.SortedStableFunc(slices.Values(h), compare) {
+		if !a.isPoor() {
+			good = append(good, a.Prefix.Addr())
+		}
+	}
+	return good
 }
 
 func (h Host) findGood() netip.Addr { return h.findBest(func(a Address) bool { return !a.isPoor() }) }

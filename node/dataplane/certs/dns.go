@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/host/dns"
+
 	"github.com/hashicorp/go-hclog"
 	"github.com/mholt/acmez/v3/acme"
 	"golang.org/x/sys/unix"
@@ -91,7 +93,7 @@ func (a *attempt) publish(ctx context.Context, challenge acme.Challenge) error {
 	}
 	waiting, cancel := context.WithTimeout(ctx, propagationLimit)
 	defer cancel()
-	for !isPropagated(waiting, name+".", value, 0) {
+	for !dns.IsPropagated(waiting, name+".", value) {
 		if !pause(waiting, nil, time.Second) {
 			a.hook.log.Warn("this server does not see the record that the DNS hook has added", "what", a.host)
 			break

@@ -37,6 +37,8 @@ type orders struct {
 	web     *http.Client
 	account string // and the CA: with another one all is tried anew
 	outage  outage
+
+	checkRecordsAt time.Time
 }
 
 // order is how it stands with one host.
@@ -102,7 +104,7 @@ func (o *orders) round(ctx context.Context, c *spec.Cluster) time.Duration {
 		}
 	}
 	if len(due) == 0 {
-		return time.Until(next)
+		return min(o.watchRecords(ctx), time.Until(next))
 	}
 	if err := o.t.vault.ready(ctx); err != nil {
 		o.t.log.Warn("no certificate is ordered for now", "err", err)

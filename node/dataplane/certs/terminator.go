@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,7 @@ type Terminator struct {
 	refused, outage pauses         // between orders that fail
 	silence         time.Duration  // after which the CA is taken for silent
 	environ         []string       // of the DNS hook
+	findAddresses   func(context.Context, []string) map[string][]netip.Addr
 }
 
 // Options are what New needs.
@@ -51,11 +53,14 @@ type Options struct {
 	Older   func(ctx context.Context) []string
 	Environ []string // Environ is the environment of the DNS hook.
 	Logger  hclog.Logger
+	// FindAddresses looks hosts up in DNS. Without it, a change of their records goes unnoticed.
+	FindAddresses func(ctx context.Context, hosts []string) map[string][]netip.Addr
 }
 
 // New returns a terminator without a certificate: every handshake fails until Run has found some.
 func New(o Options) *Terminator {
 	t := &Terminator{vault: vault{o.Cluster, o.Keys, o.Older}, log: o.Logger, environ: o.Environ, refused: pauses{firstRetry, lastRetry}, outage: pauses{firstRetry, lastOutageTry}, silence: answerTime}
+	t.findAddresses = o.FindAddresses
 	t.table.Store(&table{})
 	t.known.Store(&map[string]kept{})
 	t.config = &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{protocolHTTP2, protocolHTTP}, DynamicRecordSizingDisabled: true, GetCertificate: t.choose, GetConfigForClient: t.answers}

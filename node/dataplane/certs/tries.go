@@ -35,6 +35,9 @@ type tries struct {
 	Full   int64  `json:"full,omitempty"`   // is the CA's allowance then
 	Way    string `json:"way,omitempty"`    // in which the CA has found nothing last: a type of challenge
 	Outage bool   `json:"outage,omitempty"` // the CA has decided nothing, and another leader may reach it
+
+	Records       string `json:"records,omitempty"` // the host's addresses at the last look
+	RecordChanges int    `json:"record_changes,omitempty"`
 }
 
 // spent is when the allowance is full again after a failure at a time.

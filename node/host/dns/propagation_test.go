@@ -1,4 +1,4 @@
-package certs
+package dns
 
 import (
 	"bytes"
@@ -48,7 +48,7 @@ func TestResolverDecidesWithoutNameServers(t *testing.T) {
 	const typeTXT = 16
 	resolveInMemory(t, "\x01a\x04test", typeTXT, "\x03new")
 	for value, want := range map[string]bool{"new": true, "old": false} {
-		if got := isPropagated(t.Context(), "a.test.", value, 0); got != want {
+		if got := IsPropagated(t.Context(), "a.test.", value); got != want {
 			t.Errorf("%s: got %v, want %v", value, got, want)
 		}
 	}

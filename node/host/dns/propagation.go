@@ -1,4 +1,4 @@
-package certs
+package dns
 
 import (
 	"context"
@@ -14,16 +14,16 @@ const (
 	maxAliases  = 8               // CNAMEs in a row
 )
 
-// isPropagated reports whether all name servers that answer have a TXT record. The CA may ask any of them. A name ends
+// IsPropagated reports whether all name servers that answer have a TXT record. The CA may ask any of them. A name ends
 // with a dot.
+func IsPropagated(ctx context.Context, name, value string) bool {
+	return isPropagated(ctx, name, value, 0)
+}
+
 func isPropagated(ctx context.Context, name, value string, aliases int) bool {
 	answered := false
 	for _, server := range findNameServers(ctx, name) {
-		resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			var dialer net.Dialer
-			dialer.SetMultipathTCP(false)
-			return dialer.DialContext(ctx, network, net.JoinHostPort(server.Host, "53"))
-		}}
+		resolver := newResolver(server)
 		values, err := lookUp(ctx, resolver.LookupTXT, name)
 		if slices.Contains(values, value) {
 			answered = true
@@ -57,4 +57,12 @@ func lookUp[T any](ctx context.Context, ask func(context.Context, string) (T, er
 	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
 	defer cancel()
 	return ask(ctx, name)
+}
+
+func newResolver(server *net.NS) *net.Resolver {
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		var dialer net.Dialer
+		dialer.SetMultipathTCP(false)
+		return dialer.DialContext(ctx, network, net.JoinHostPort(server.Host, "53"))
+	}}
 }

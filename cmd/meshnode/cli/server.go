@@ -1,0 +1,274 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/term"
+
+	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/servers"
+	"meshnode/cmd/meshnode/setup"
+	"meshnode/mesh/mux"
+	"meshnode/node/api"
+	"meshnode/node/config"
+)
+
+// passedNodeFlags are the node's flags that server add and server setup give to the service.
+const passedNodeFlags = "zone temporary tag node advertise bind no-workers weight cores app-bind http direct no-preload log-level " +
+	"log-json join"
+
+type serverFlags struct {
+	servers.AddOptions
+	context, keyFile string
+	yes, json        bool
+}
+
+func serverVerb() verb {
+	return verb{
+		name: "server", args: "add <login>...|upgrade|remove <server>|setup", brief: "set up, upgrade and remove servers over SSH",
+		more: []string{
+			"add installs Node.js and meshnode's service. It founds a cluster, or joins that of the context",
+			"in use. A login is [user@]host[:port], of root or of a user with sudo. If add is interrupted,",
+			"repeat it.",
+			"",
+			"upgrade brings one server after the other to this program's version, without downtime.",
+			"remove takes a server out of the cluster, and switches its service off.",
+			"setup does the work of add on the server itself, for images and cloud-init.",
+			"",
+			"Without a terminal, give sudo's password in MESHNODE_SUDO_PASSWORD.",
+		},
+		examples: []string{"meshnode server add root@web-1 root@web-2 root@web-3", "meshnode server add -zone b ubuntu@web-4",
+			"meshnode server upgrade", "meshnode server remove web-4"},
+		groups: func() []flagGroup {
+			return []flagGroup{{"Common flags", "context open-firewall key-file force yes zone temporary json"}, {"The node", ""}}
+		},
+		declare: func(fs *flag.FlagSet) action {
+			f := &serverFlags{AddOptions: servers.AddOptions{Flags: setup.Variables{}}}
+			fs.StringVar(&f.context, "context", "", "`name` context of the cluster; a new name founds one (default the one in use, or prod)")
+			fs.StringVar(&f.keyFile, "key-file", "", "`file` cluster key for a new cluster, such as that of a backup")
+			fs.BoolVar(&f.OpenFirewall, "open-firewall", false, "add: open the needed ports in ufw or firewalld")
+			fs.BoolVar(&f.Force, "force", false, "go on despite a problem whose message offers this")
+			fs.BoolVar(&f.yes, "yes", false, "remove: go on despite warnings about data and DNS")
+			fs.BoolVar(&f.json, "json", false, "print JSON, for scripts")
+			node := flag.NewFlagSet("", flag.ContinueOnError)
+			config.NewFlags(node)
+			for name := range strings.FieldsSeq(passedNodeFlags) {
+				fs.Var(node.Lookup(name).Value, name, node.Lookup(name).Usage)
+			}
+			return func(ctx context.Context, c *console, in input) error {
+				node.VisitAll(func(given *flag.Flag) {
+					if value := given.Value.String(); value != "" {
+						f.Flags[given.Name] = value
+					}
+				})
+				return f.runSubcommand(ctx, c, append(in.args, in.after...))
+			}
+		},
+	}
+}
+
+func (f *serverFlags) runSubcommand(ctx context.Context, c *console, words []string) error {
+	if len(words) == 0 {
+		return usagef("add, upgrade, remove or setup? For a list of the servers: meshnode members")
+	}
+	if err := cmp.Or(config.OneOf(words[0], []string{"add", "upgrade", "remove", "setup"}), f.Flags.Validate(), f.readKey(c)); err != nil {
+		return &usageError{err: err}
+	}
+	switch word, rest := words[0], words[1:]; {
+	case word == "add":
+		return f.addServers(ctx, c, rest)
+	case word == "setup" && len(rest) > 0:
+		return usagef("setup is for the machine that it runs on; for another one: meshnode server add %s", api.Word(rest[0]))
+	case word == "setup":
+		return f.setUpThisServer(ctx, c)
+	case len(f.Flags) > 0:
+		return usagef("flags of the node are for add and setup; to change one, edit %s on the server", envFile)
+	case word == "upgrade":
+		return f.withCluster(ctx, c, rest, func(cluster *servers.Cluster) error {
+			status, err := cluster.Upgrade(ctx, f.Force)
+			if err != nil {
+				return err
+			}
+			return f.printResult(c, status.Members, "the servers run "+c.version)
+		})
+	case len(rest) != 1 || rest[0] == "":
+		return usagef("name one server, as `meshnode members` shows it")
+	default:
+		return f.removeServer(ctx, c, rest[0])
+	}
+}
+
+func (f *serverFlags) readKey(c *console) error {
+	if f.keyFile == "" {
+		return nil
+	}
+	text, err := readCertFile(c.path(f.keyFile))
+	if f.Key = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil {
+		_, err = mux.ParseKey(f.Key)
+	}
+	if err != nil {
+		return fmt.Errorf("-key-file: %w", err)
+	}
+	return nil
+}
+
+func (f *serverFlags) printResult(c *console, value any, text string) error {
+	if f.json {
+		return c.printJSON(value)
+	}
+	return c.print("%s", text)
+}
+
+// toSSHAddress takes a login as ssh does.
+func toSSHAddress(login string) string {
+	at := strings.LastIndex(login, "@") + 1
+	if ip, err := netip.ParseAddr(login[at:]); err == nil && ip.Is6() {
+		login = login[:at] + "[" + login[at:] + "]"
+	}
+	return connect.SSHPrefix + strings.TrimPrefix(login, connect.SSHPrefix)
+}
+
+func (f *serverFlags) withCluster(ctx context.Context, c *console, logins []string, do func(*servers.Cluster) error) error {
+	current, err := c.places.contexts.ReadCurrent()
+	if err != nil {
+		return err
+	}
+	if f.context = cmp.Or(f.context, c.getenv("CONTEXT")); f.context == "" && (c.places.server() || c.getenv("ADDR") != "") {
+		return usagef("commands here use no context, and this one needs one; name it with -context. To make one for an existing " +
+			"cluster: meshnode context add prod ssh://root@web-1")
+	}
+	if f.context = cmp.Or(f.context, current, "prod"); f.context == connect.NoContext || !connect.IsContextName(f.context) {
+		return usagef("%q cannot be the name of a context; give one like -context prod", f.context)
+	}
+	var addresses []string
+	for _, login := range logins {
+		addresses = append(addresses, toSSHAddress(login))
+	}
+	const password = config.EnvPrefix + "SUDO_PASSWORD="
+	cluster, err := servers.Open(ctx, servers.Options{Contexts: c.places.contexts, Context: f.context, Program: c.boot.program,
+		Version: c.version, Notices: c.errs, Say: c.say,
+		Environ:     slices.DeleteFunc(slices.Clone(c.environ), func(v string) bool { return strings.HasPrefix(v, password) }),
+		AskPassword: func(login string, attempt int) (string, error) { return c.askSudoPassword(ctx, login, attempt) }}, addresses)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	return connect.PlainError(do(cluster))
+}
+
+func (c *console) askSudoPassword(ctx context.Context, login string, attempt int) (string, error) {
+	const attempts = 3
+	given, missing := c.getenv("SUDO_PASSWORD"), errors.New("sudo wants a password; run this in a terminal, or set MESHNODE_SUDO_PASSWORD")
+	if given != "" && attempt == 0 {
+		return strings.TrimRight(given, "\r\n"), nil
+	} else if given != "" || attempt >= attempts || ctx.Err() != nil {
+		return "", missing
+	}
+	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
+	if err != nil {
+		return "", missing
+	}
+	defer terminal.Close()
+	state, err := term.GetState(int(terminal.Fd()))
+	if err != nil {
+		return "", missing
+	}
+	if attempt > 0 {
+		fmt.Fprintln(terminal, "sudo has refused it")
+	}
+	fmt.Fprintf(terminal, "sudo password of %s: ", screen.Line(login))
+	defer fmt.Fprintln(terminal)
+	typed := make(chan []byte, 1)
+	go func(fd int) {
+		password, _ := term.ReadPassword(fd) // sudo refuses an empty one
+		typed <- password
+	}(int(terminal.Fd()))
+	select {
+	case password := <-typed:
+		return string(password), nil
+	case <-ctx.Done():
+		return "", errors.Join(ctx.Err(), term.Restore(int(terminal.Fd()), state))
+	}
+}
+
+func (f *serverFlags) addServers(ctx context.Context, c *console, logins []string) error {
+	switch {
+	case len(logins) == 0:
+		return usagef("name the servers as you do for ssh: meshnode server add root@web-1")
+	case f.Flags["join"] != "":
+		return usagef("add joins the cluster of the context, so leave out -join; to save one: meshnode context add prod ssh://root@web-1")
+	case len(logins) > 1 && f.Flags["node"]+f.Flags["advertise"] != "":
+		return usagef("-node and -advertise fit only one server; add them one at a time")
+	}
+	f.NewKey = c.newKey
+	return f.withCluster(ctx, c, logins, func(cluster *servers.Cluster) error {
+		status, err := cluster.Add(ctx, f.AddOptions)
+		if err != nil {
+			return err
+		}
+		alive := slices.DeleteFunc(slices.Clone(status.Members), func(m api.MemberStatus) bool { return m.Status != "alive" })
+		text := fmt.Sprintf("the cluster %s has %s", f.context, layout.Plural(len(alive), "server"))
+		if current, _ := c.places.contexts.ReadCurrent(); current != f.context { // it has just been read
+			text += "; to use it: meshnode context use " + f.context
+		} else if len(status.Apps) == 0 {
+			text += "; in your app's folder, run: meshnode deploy -host YOUR-DOMAIN"
+		}
+		return f.printResult(c, status.Members, text)
+	})
+}
+
+func (f *serverFlags) removeServer(ctx context.Context, c *console, word string) error {
+	var logins []string
+	if strings.ContainsAny(word, "@:") {
+		word = toSSHAddress(word)
+		current, _ := c.places.contexts.ReadCurrent() // withCluster reports both errors
+		saved, _ := c.places.contexts.LoadContext(cmp.Or(f.context, c.getenv("CONTEXT"), current))
+		if !slices.Contains(saved.Addresses, word) { // one of the context may be down
+			logins = []string{word}
+		}
+	}
+	return f.withCluster(ctx, c, logins, func(cluster *servers.Cluster) error {
+		r, err := cluster.PlanRemoval(word)
+		if err != nil {
+			return err
+		} else if !r.Status.Quorum || costsMajority(r.Status, r.Node) {
+			return fmt.Errorf("without %s too few voters are up; bring one back first, or see: meshnode help recover", word)
+		}
+		warnings := append(listLosses(ctx, r.Client, r.Status, r.Node), r.ListRecords(ctx)...)
+		if !confirmLosses(c, warnings, f.yes) {
+			return quiet{exitRefused}
+		} else if len(warnings) > 0 && !c.typed && !f.yes {
+			c.say("meshnode: nothing was changed; to go on, add -yes")
+			return quiet{exitRefused}
+		}
+		if err := r.Run(ctx); err != nil {
+			return err
+		} else if r.Node == "" {
+			return f.printResult(c, left{}, word+" is out of the context; if meshnode members still lists it, remove it by that name")
+		}
+		return f.printResult(c, left{Left: true, Stopped: true}, r.Node+" is removed")
+	})
+}
+
+// renewSavedKey keeps the copy that server add has saved from going stale, and reports whether it has.
+func (t *target) renewSavedKey(ctx context.Context, c *console) bool {
+	r, _ := t.chosen(c) // the command has just used it
+	if r == nil || r.name == "" || !regular(c.places.contexts.KeyPath(r.name)) {
+		return false
+	}
+	err := (&serverFlags{context: r.name}).withCluster(ctx, c, nil, (*servers.Cluster).FetchKey)
+	if err != nil {
+		c.say("warning: %s still has the former key: %v", c.places.contexts.KeyPath(r.name), err)
+	}
+	return err == nil
+}
