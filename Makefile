@@ -5,7 +5,7 @@ TIMEOUT  ?= 30m
 FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
-.PHONY: build build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-packages check format lint fuzz fuzz-short sim clean
+.PHONY: build build-servers build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-packages check format lint fuzz fuzz-short sim clean
 .PHONY: bench bench-traffic bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
@@ -13,6 +13,12 @@ COMPILE = CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w' -buildvcs=$$(git 
 
 build: ## one static binary, bin/meshnode
 	$(COMPILE) -o $(BIN) ./cmd/meshnode
+
+# "meshnode server add" sends these. On Linux the program itself serves for its own kind of CPU.
+SERVERS ?= $(filter-out $(subst x86_64,amd64,$(subst aarch64,arm64,$(patsubst Linux-%,%,$(shell uname -sm | tr ' ' -)))),amd64 arm64)
+
+build-servers:
+	for arch in $(SERVERS); do GOOS=linux GOARCH=$$arch $(COMPILE) -o $(BIN)-linux-$$arch ./cmd/meshnode || exit; done
 
 MACS ?= arm64 amd64
 
@@ -168,14 +174,14 @@ sim: ## the balancing policy in simulation, into balancer/SIMULATION.md
 
 PREFIX ?= /usr/local
 
-install: ## the binary, man page and completions below PREFIX (/usr/local)
-	@if [ ! -x $(BIN) ] || [ -n "$$(find go.mod cmd node mesh balancer store -newer $(BIN) | head -n 1)" ]; then \
-	  command -v $(GO) >/dev/null || { echo "there is no $(GO) in PATH; with sudo, first run as yourself: make build" >&2; exit 1; }; \
-	  echo "building $(BIN)"; $(COMPILE) -o $(BIN) ./cmd/meshnode; fi
+install: ## the binary, those for servers, man page and completions below PREFIX (/usr/local)
+	@if command -v $(GO) >/dev/null; then echo "building $(BIN), also for servers"; $(MAKE) -s build build-servers; \
+	elif [ ! -x $(BIN) ] || [ -n "$$(find go.mod cmd node mesh balancer store -newer $(BIN) | head -n 1)" ]; then \
+	  echo "there is no $(GO) in PATH; with sudo, first run as yourself: make build build-servers" >&2; exit 1; fi
 	deploy/packages/install.sh $(BIN) "$(DESTDIR)$(PREFIX)"
 
 uninstall: ## removes what install has put there
-	cd "$(DESTDIR)$(PREFIX)" && rm -f bin/meshnode share/man/man1/meshnode.1.gz share/bash-completion/completions/meshnode \
+	cd "$(DESTDIR)$(PREFIX)" && rm -f bin/meshnode lib/meshnode/meshnode-linux-* share/man/man1/meshnode.1.gz share/bash-completion/completions/meshnode \
 	  share/zsh/site-functions/_meshnode share/fish/vendor_completions.d/meshnode.fish
 
 # As the linter, the packagers have a module of their own.

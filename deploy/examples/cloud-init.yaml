@@ -2,7 +2,7 @@
 # A new Debian or Ubuntu server that joins the cluster by itself; the apps that were deployed arrive and start as soon as it has. Give all servers the same text, with
 # your own key (meshnode keygen), the address of one of them, which founds the cluster, and the place where you keep the package.
 # A server that may be shut down at any time also gets MESHNODE_TEMPORARY=true.
-packages: [curl, nftables, nodejs]
+packages: [curl, nftables]
 write_files:
   - path: /etc/meshnode/meshnode.env
     permissions: "0600"
@@ -28,5 +28,5 @@ write_files:
       }
 runcmd:
   - [curl, -fsSL, --retry, "10", --retry-connrefused, -o, /tmp/meshnode.deb, "https://packages.example.com/meshnode.deb"]
-  - [apt-get, install, -y, -o, "Dpkg::Options::=--force-confold", /tmp/meshnode.deb]
-  - [systemctl, enable, --now, meshnode]
+  - [apt-get, install, -y, -o, "DPkg::Lock::Timeout=900", -o, "Dpkg::Options::=--force-confold", /tmp/meshnode.deb]
+  - [meshnode, server, setup] # Node.js with npm, and the service

@@ -32,6 +32,12 @@ rm -f "$out"/*
 for target in $targets; do
   name=meshnode_${version}_$target system=${target%_*} unit=
   export ARCH="${target#*_}"
+  mkdir -p "$work/npm-$target/package"
+  for arch in amd64 arm64; do # each package can set up both kinds of servers
+    [ "$target" != "linux_$arch" ] || continue
+    ln "$work/linux_$arch" "$work/$target-linux-$arch"
+    cp "$work/linux_$arch" "$work/npm-$target/package/meshnode-linux-$arch"
+  done
   if [ "$system" = linux ]; then
     unit=deploy/meshnode.service
     rm -rf tree
@@ -47,7 +53,6 @@ for target in $targets; do
   deploy/packages/tarball.sh "$work/$target" "$here" "$name" "$out" "$out/$name.cdx.json" $unit
 
   cpu=$([ "$ARCH" = amd64 ] && echo x64 || echo arm64)
-  mkdir -p "$work/npm-$target/package"
   cp "$work/$target" "$work/npm-$target/package/meshnode"
   cat >"$work/npm-$target/package/package.json" <<JSON
 {

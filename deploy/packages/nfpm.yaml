@@ -16,6 +16,8 @@ description: |
 contents:
   - src: tree/bin/meshnode
     dst: /usr/bin/meshnode
+  - src: tree/lib/meshnode/
+    dst: /usr/lib/meshnode/
   - src: tree/lib/systemd/system/meshnode.service
     dst: /usr/lib/systemd/system/meshnode.service
   - src: tree/share/man/man1/meshnode.1.gz
@@ -35,6 +37,7 @@ contents:
   - { dst: /usr/share/fish, type: dir, packager: rpm }
   - { dst: /usr/share/fish/vendor_completions.d, type: dir, packager: rpm }
   - { dst: /usr/share/zsh/site-functions, type: dir, packager: rpm }
+  - { dst: /usr/lib/meshnode, type: dir, packager: rpm }
   - { dst: /etc/meshnode, type: dir, packager: rpm }
   # It is there for the cluster key, which is nobody else's to read.
   - src: deploy/packages/meshnode.env

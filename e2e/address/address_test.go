@@ -139,3 +139,17 @@ func TestAddressPrivileges(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressLeavesAServerWhosePortIsTaken(t *testing.T) {
+	lab.Beside(t)
+	s := suite.NewSegment(t, 2)
+	ip := s.SpareIP(0)
+	s.Nodes[0].Must("set", "address="+ip)
+	s.Answered(ip)
+	owner := s.Owner(ip)
+	s.Daemon(owner.Host, `exec node -e "require('net').createServer().listen(8099, '127.0.0.1')"`)
+	lab.Eventually(t, time.Minute, func() error { return owner.Command("sh", "-c", "ss -ltn | grep -q :8099").Run() })
+	owner.Run("start", "-detach", "-n", "other", "-port", "8099", "-mode", "port", "--", "node", "-e",
+		"require('http').createServer((q, r) => r.end()).listen(process.env.PORT, '127.0.0.1')")
+	s.Shows(owner, "%s on %s (eth0)", ip, s.Others(owner)[0].Name)
+}

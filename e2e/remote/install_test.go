@@ -4,6 +4,7 @@ import (
 	"debug/elf"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"meshnode/e2e/fixture"
@@ -20,10 +21,12 @@ func TestInstall(t *testing.T) {
 		t.Skip("needs a clone")
 	}
 	dir := t.TempDir()
-	fixture.RunShell(t, dir, "git clone -q --depth 1 file://"+repository+" meshnode && make -C meshnode install PREFIX=$PWD/from-git")
+	fixture.RunShell(t, dir, "git clone -q --depth 1 file://"+repository+" meshnode && make -C meshnode install PREFIX=$PWD/from-git "+
+		"SERVERS="+runtime.GOARCH) // a build for another CPU takes minutes
 	fixture.RunShell(t, dir, "meshnode/deploy/packages/tarball.sh from-git/bin/meshnode from-git/bin/meshnode meshnode_1_linux . && "+
 		"mkdir from-tarball && tar -xzf meshnode_1_linux.tar.gz -C from-tarball --strip-components=1 --exclude='meshnode*.json' "+
 		"--exclude='*.service' && test -e from-tarball/share/man/man1/meshnode.1.gz")
+	fixture.RunShell(t, dir, "test -s from-git/lib/meshnode/meshnode-linux-"+runtime.GOARCH)
 	l := lab.New(t, 2)
 	for i, prefix := range []string{"from-git", "from-tarball"} {
 		n := l.Host(i+1).Prepare("-i", "1", lab.App(t, "plain.js"))

@@ -23,7 +23,7 @@ func (m *laptop) useSSH(nodes []*lab.Node) {
 	if _, missing := os.Stat("/usr/sbin/sshd"); err != nil || missing != nil {
 		t.Skip("needs: apt-get install openssh-server")
 	}
-	fixture.RunShell(t, keys, "ssh-keygen -q -t ed25519 -N '' -f id")
+	fixture.RunShell(t, keys, "ssh-keygen -q -t ed25519 -N '' -f id; echo printf Welcome >profile")
 	fixture.WriteExecutable(t, filepath.Join(keys, "ssh"), fmt.Appendf(nil,
 		"#!/bin/sh\n[ $1 = -G ] || echo >>%s/logins\nexec %s -F none -i %[1]s/id "+
 			"-o UserKnownHostsFile=%[1]s/known -o StrictHostKeyChecking=accept-new -o BatchMode=yes \"$@\"\n", keys, ssh), 0o700)
@@ -35,7 +35,7 @@ func (m *laptop) useSSH(nodes []*lab.Node) {
 		// Many servers greet in a login script.
 		sshd := n.Command("sh", "-c", `mount -t tmpfs -o mode=755 none /run; mkdir /run/sshd; exec /usr/sbin/sshd -D -f /dev/null -h $0/id \
 			-o AuthorizedKeysFile=$0/id.pub -o StrictModes=no -o PasswordAuthentication=no -o PidFile=none \
-			-o "ForceCommand=printf 'Welcome'; PATH=$1:/usr/bin:/bin MESHNODE_DATA_DIR=$2 exec sh -c \"\$SSH_ORIGINAL_COMMAND\""`,
+			-o "ForceCommand=. $0/profile; PATH=$1:/usr/bin:/bin MESHNODE_DATA_DIR=$2 exec sh -c \"\$SSH_ORIGINAL_COMMAND\""`,
 			keys, filepath.Dir(lab.Binary(t)), n.Dir)
 		if err := sshd.Start(); err != nil {
 			t.Fatal(err)
@@ -88,4 +88,21 @@ func TestSSHIsEnough(t *testing.T) {
 	nodes[1].Kill()
 	nodes[2].Kill()
 	m.expect("meshnode status", 1, "the context prod cannot be reached: ssh://root@"+nodes[0].IP+": connect to host", "no node is running")
+}
+
+func TestFailedLoginShowsTheReason(t *testing.T) {
+	lab.Beside(t)
+	l := lab.New(t, 1)
+	nodes := l.Cluster()
+	m := newLaptop(t, l, nodes[0])
+	m.useSSH(nodes)
+	m.expect(`cd $KEYS; sed -i "s|-F none -i [^ ]*|-F $KEYS/config|" ssh
+		for i in 1 2 3 4 5 6 7; do ssh-keygen -qt ed25519 -N '' -f $i; done`, 0)
+	for config, reason := range map[string]string{
+		`printf 'IdentityFile %s\n' $KEYS/[1-7]`:                                                     "Too many authentication failures",
+		`echo "ProxyCommand ssh -o ProxyCommand=none -W %h:%p stranger@%h"`:                          "Permission denied",
+		`echo "IdentityFile $KEYS/id"; echo 'echo Use the account ubuntu.; exit 142' >$KEYS/profile`: "Use the account ubuntu",
+	} {
+		m.expect("{ "+config+"; } >$KEYS/config; meshnode status", 1, reason)
+	}
 }

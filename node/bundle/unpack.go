@@ -3,6 +3,7 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,7 +85,8 @@ func (d *Depot) fill(ctx context.Context, dir string, r Root, x Index, t Target)
 		return err
 	}
 	defer root.Close()
-	if err := t.own(root, "."); err != nil {
+	// Its owner stays out until each link is his. One that he moved away while it was root's would be trusted.
+	if err := root.Chmod(".", 0o700); err != nil {
 		return err
 	}
 	for _, f := range x.Files {
@@ -105,7 +107,7 @@ func (d *Depot) fill(ctx context.Context, dir string, r Root, x Index, t Target)
 			return fmt.Errorf("unpack %s: %w", f.Path, err)
 		}
 	}
-	return d.writeAll(ctx, root, parts(x), r.Bytes, t)
+	return cmp.Or(d.writeAll(ctx, root, parts(x), r.Bytes, t), root.Chmod(".", 0o755), t.own(root, "."))
 }
 
 // writeAll writes all files, and then the ledger.

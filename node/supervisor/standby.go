@@ -258,6 +258,7 @@ func (w standbyWatch) command() serves.Check {
 	run := tool.Evaluation{Dir: p.spec.Dir, Env: p.sup.o.environ(os.Environ(), like), Time: p.spec.Health.Timeout}
 	if user != nil {
 		run.User = &syscall.Credential{Uid: user.UID, Gid: user.GID, Groups: user.Groups}
+		run.Started = func(pid int) { _ = p.sup.groups.ConfineCommand(pid) } // it may have ended
 	}
 	return serves.Command(p.spec.Health.Service.Command, p.Addr, run)
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/node/config"
@@ -54,7 +55,7 @@ func isolateVerb() verb {
 			"To convert a cluster, upgrade all servers, and give jobs that run meshnode's commands the",
 			"key manages_cluster. Run meshnode set isolation=on. Then run this as root on one server",
 			"after the other. It restarts the service, and returns when the apps serve again.",
-			"On a new server, run it before meshnode startup.",
+			"A server that meshnode server has set up needs none of this.",
 		},
 		examples: []string{"meshnode isolate", "meshnode isolate -print"},
 		declare: func(fs *flag.FlagSet) action {
@@ -83,6 +84,9 @@ func (c *console) isolateServer(ctx context.Context) error {
 	if err := checkOpenToProjects(dataDir, c.boot.program, findNodeProgram(searchPath)); err != nil {
 		return err
 	}
+	if err := local.AddProjectUsers(dataDir); err != nil {
+		return err
+	}
 	if c.boot.systemctl(ctx, "is-active", "--quiet", unitName) != nil {
 		if answers(ctx, filepath.Join(dataDir, config.SocketName)) {
 			return errors.New("the node here runs, and not as a service; start it again as root, with -isolate")
@@ -90,7 +94,8 @@ func (c *console) isolateServer(ctx context.Context) error {
 		if err := c.writeIsolation(ctx); err != nil {
 			return err
 		}
-		return c.print("the service isolates projects from its next start on")
+		return c.print("the service isolates projects from its next start on; a cluster with files from before also needs: " +
+			"meshnode set isolation=on")
 	}
 	client := api.NewClient(connect.DialSocket(filepath.Join(dataDir, config.SocketName), ""))
 	defer client.Close()

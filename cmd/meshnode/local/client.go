@@ -38,3 +38,6 @@ func RerunAsRoot([]string, ...string) error { return ErrClientOnly }
 
 // ListAddresses finds none, because this machine is no server.
 func ListAddresses() []netip.Addr { return nil }
+
+// AddProjectUsers fails with ErrClientOnly.
+func AddProjectUsers(string) error { return ErrClientOnly }

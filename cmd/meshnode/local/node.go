@@ -16,6 +16,7 @@ import (
 	"meshnode/node/cluster/advertise"
 	"meshnode/node/config"
 	"meshnode/node/control/doctor"
+	"meshnode/node/host/isolation"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/telemetry"
 	"meshnode/store/spec"
@@ -87,3 +88,6 @@ func ListAddresses() []netip.Addr {
 	host, _ := advertise.ReadHost() // then it has none
 	return host.ListGood()
 }
+
+// AddProjectUsers makes the accounts of the projects of a data folder.
+func AddProjectUsers(dataDir string) error { return isolation.AddProjectUsers(dataDir) }

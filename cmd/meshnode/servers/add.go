@@ -50,9 +50,6 @@ func (c *Cluster) Add(ctx context.Context, o AddOptions) (api.Status, error) {
 			return api.Status{}, cmp.Or(ctx.Err(), s.nameError(err))
 		}
 	}
-	if a.before.Settings[spec.SettingIsolation] != spec.IsolationOn && len(a.newcomers) > 0 {
-		c.o.Say("warning: not all servers of this cluster isolate projects; see: meshnode help isolate")
-	}
 	return a.before, nil
 }
 
@@ -75,6 +72,10 @@ func (a *addition) findCluster() (err error) {
 	case len(a.members) > 0:
 		if a.before = a.members[0].Status; !a.before.Quorum {
 			return errors.New("the cluster has no majority, so no server can join; see: meshnode status")
+		}
+		if a.before.Settings[spec.SettingIsolation] != spec.IsolationOn && len(a.newcomers) > 0 && !a.Force {
+			return errors.New("this cluster does not isolate projects, so apps would have other rights on a new server; convert it first: " +
+				"meshnode help isolate (or go on with -force)")
 		}
 	case a.readSettings(a.newcomers[0]).Temporary:
 		return errors.New("a temporary server cannot found a cluster; add the first one without -temporary")

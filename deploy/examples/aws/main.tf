@@ -32,6 +32,16 @@ variable "cluster_key" {
   sensitive   = true
 }
 
+variable "key_name" {
+  description = "EC2 key pair for SSH, and so for: meshnode context add prod ssh://admin@ADDRESS"
+  type        = string
+}
+
+variable "ssh_from" {
+  description = "Networks that may use SSH"
+  type        = list(string)
+}
+
 variable "instance_type" {
   type    = string
   default = "c7i.large"
@@ -63,11 +73,27 @@ resource "aws_security_group" "servers" {
   vpc_id      = data.aws_subnet.servers.vpc_id
 
   ingress {
-    description = "Clients of the app"
-    from_port   = 3000
-    to_port     = 3000
+    description = "HTTP"
+    from_port   = 80
+    to_port     = 80
     protocol    = "tcp"
     cidr_blocks = ["0.0.0.0/0"]
+  }
+
+  ingress {
+    description = "HTTPS"
+    from_port   = 443
+    to_port     = 443
+    protocol    = "tcp"
+    cidr_blocks = ["0.0.0.0/0"]
+  }
+
+  ingress {
+    description = "Deploys by SSH"
+    from_port   = 22
+    to_port     = 22
+    protocol    = "tcp"
+    cidr_blocks = var.ssh_from
   }
 
   ingress {
@@ -91,6 +117,7 @@ resource "aws_launch_template" "server" {
   name_prefix            = "meshnode-${each.key}-"
   image_id               = var.image_id
   instance_type          = var.instance_type
+  key_name               = var.key_name
   user_data              = base64encode(local.boot[each.key])
   vpc_security_group_ids = [aws_security_group.servers.id]
 

@@ -60,38 +60,9 @@ func startZone(t *testing.T, l *lab.Lab) zone {
 	if err := l.Inside(exec.Command("ip", "addr", "add", l.SpareIP(1)+"/24", "dev", "br0").Run); err != nil {
 		t.Fatal(err)
 	}
-	serveNames(t, l, l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
-	serveNames(t, l, l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
+	suite.ServeNames(t, l, l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
+	suite.ServeNames(t, l, l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
 	return z
-}
-
-func serveNames(t *testing.T, l *lab.Lab, ip string, answer func(dnsmessage.Question) []dnsmessage.ResourceBody) {
-	t.Helper()
-	var c net.PacketConn
-	if err := l.Inside(func() (err error) { c, err = net.ListenPacket("udp", ip+":53"); return err }); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	go func() {
-		for b := make([]byte, 1500); ; {
-			n, from, err := c.ReadFrom(b)
-			if err != nil {
-				return
-			}
-			var m dnsmessage.Message
-			if m.Unpack(b[:n]) != nil || len(m.Questions) != 1 {
-				continue
-			}
-			m.Response, m.Authoritative, m.RecursionAvailable, m.Additionals = true, true, true, nil
-			header := dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET}
-			for _, body := range answer(m.Questions[0]) {
-				m.Answers = append(m.Answers, dnsmessage.Resource{Header: header, Body: body})
-			}
-			if reply, err := m.Pack(); err == nil {
-				_, _ = c.WriteTo(reply, from) // the client asks again
-			}
-		}
-	}()
 }
 
 // wildcardServed waits until the servers have a wildcard certificate that ends after the given time, and returns its end.

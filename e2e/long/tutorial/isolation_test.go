@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -47,7 +48,11 @@ func (w *world) followFormerTutorial(end string) {
 			return
 		}
 		if strings.Contains(b.before, "At your DNS provider") {
-			w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir")
+			w.hasRecords.Store(true)
+			w.useTestCA()
+		}
+		if b.code == "meshnode status\n" { // the short version of a test's binary leaves room for another column
+			b.output = "... quorum yes ..."
 		}
 		w.follow(b)
 	}
@@ -67,7 +72,7 @@ func (w *world) limitMemory(systemd string) {
 	dir := fixture.Mkdir(w.t, filepath.Join("/sys/fs/cgroup/memory", string(own[1]), "meshnode-test-"+systemd))
 	fixture.RunShell(w.t, dir, "echo 1G >memory.limit_in_bytes; echo 0 >memory.swappiness; echo "+systemd+" >cgroup.procs")
 	w.t.Cleanup(func() {
-		fixture.RunShell(w.t, ".", "kill -9 "+systemd)
+		_ = exec.Command("kill", "-9", systemd).Run() // else the removal fails
 		lab.Eventually(w.t, time.Minute, func() error { return os.Remove(dir) })
 	})
 }
@@ -75,15 +80,16 @@ func (w *world) limitMemory(systemd string) {
 func TestIntruder(t *testing.T) {
 	for name, isolated := range map[string]bool{"isolated": true, "open": false} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newWorld(t, diskWithNode)
 			w.useProgram(lab.Binary(t))
 			w.limitMemory(w.systemd[0])
 			w.must(`printf '[Service]\nLimitNPROC=300\n' |
 				ssh root@web-1 install -D -m 644 /dev/stdin /etc/systemd/system/meshnode.service.d/test.conf`)
 			if isolated {
-				w.must("scp ~/meshnode-linux root@web-1:/usr/local/bin/meshnode; ssh root@web-1 meshnode isolate")
+				w.must("meshnode server add root@web-1")
+			} else {
+				w.followFormerTutorial("## 3.")
 			}
-			w.followFormerTutorial("## 3.")
 			w.must("scp -r ~/meshnode/e2e/intruder/testdata root@web-1:/srv/test")
 			intruder.Server{T: t, Program: "/usr/local/bin/meshnode", DataDir: "/var/lib/meshnode", Folder: "/srv/test", IsService: true,
 				Shell: func(script string) (string, error) {
@@ -149,7 +155,7 @@ func expectOK(client *http.Client, url string) error {
 }
 
 func TestUpgradeAndConversion(t *testing.T) {
-	w := newWorld(t)
+	w := newWorld(t, diskWithNode)
 	w.useProgram(lab.Release(t, formerRelease))
 	w.followFormerTutorial("## 8.")
 	w.must(`mkdir ~/album; cd ~/album; echo "const fs = require('fs'); require('http').createServer((q, r) =>
@@ -159,18 +165,16 @@ func TestUpgradeAndConversion(t *testing.T) {
 	w.must(fmt.Sprintf(onEach, `meshnode exec album -node $s -- sh -c 'umask 077; echo old >uploads/old'`))
 	defer w.visit("https://"+domain+"/", "http://album.test/")()
 
+	w.tryBrokenUpgrades()
 	w.useProgram(lab.Binary(t))
-	w.must(fmt.Sprintf(onEach, `scp ~/meshnode-linux root@$s:/usr/local/bin/meshnode.new &&
-		ssh root@$s 'mv /usr/local/bin/meshnode.new /usr/local/bin/meshnode && systemctl reload meshnode'`))
+	w.follow(block{code: "meshnode server upgrade", output: "web-1: upgrading from ...\nthe servers run ..."})
+	t.Log(time.Now().Format(time.StampMilli), "upgraded")
 	w.follow(block{code: "meshnode doctor || true", output: "apps can read the cluster key and each other's secrets on web-1, web-2, web-3"})
 	w.follow(block{code: "meshnode exec album -- id -un", output: "meshnode"})
-	for _, b := range readBlocks(t, "../../../docs/isolation.md") {
-		if strings.Contains(b.code, "isolation=on") {
-			for command := range strings.Lines(b.code) {
-				t.Log(time.Now().Format(time.StampMilli), command)
-				w.must(command)
-			}
-		}
+	blocks := readBlocks(t, "../../../docs/isolation.md")
+	for command := range strings.Lines(strings.Replace(blocks[0].code, "ssh root@web-1 meshnode isolate\n", blocks[1].code, 1)) {
+		t.Log(time.Now().Format(time.StampMilli), command)
+		w.must(command)
 	}
 	got := w.must(fmt.Sprintf(onEach,
 		`meshnode exec album -node $s -- sh -ec 'echo new >>uploads/old; touch uploads/new; echo $(id -un; cat uploads/old)'`))

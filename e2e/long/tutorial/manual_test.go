@@ -34,14 +34,13 @@ func (w *world) addServerByHand() {
 		w.t.Fatal("the page has no commands for root on every server")
 	}
 	w.bootServer(2)
-	w.await("ssh root@web-2 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends nodejs npm'")
-	w.await("scp ~/meshnode-linux root@web-2:/usr/local/bin/meshnode")
+	w.await("scp ~/.local/bin/meshnode root@web-2:/usr/local/bin/meshnode")
 	for command := range strings.Lines(blocks[i].code) {
-		command = strings.Replace(strings.TrimSpace(command), "mk1-...", "$(cat ~/cluster.key)", 1)
+		command = strings.Replace(strings.TrimSpace(command), "mk1-...", "$(cat ~/.config/meshnode/prod.key)", 1)
 		w.follow(block{code: `ssh root@web-2 "` + command + `"`})
 	}
 	w.await("meshnode members | grep 'web-2 .* alive'")
-	w.await("ssh root@web-2 'pgrep -u meshnode -f server.js'")
+	w.await("ssh root@web-2 'pgrep -u mn-shop -f server.js'")
 }
 
 // replaceLostPassword does what the tutorial tells a reader who has closed the terminal.
@@ -65,8 +64,9 @@ func (w *world) repeatPurge(goBack block) {
 // switchServiceOnAndOff runs the short forms of the pages about PM2 and servers on an empty web-3.
 func (w *world) switchServiceOnAndOff() {
 	w.bootServer(3)
-	w.await("scp ~/meshnode-linux root@web-3:/usr/local/bin/meshnode")
-	w.await(`echo "MESHNODE_KEY=$(cat ~/cluster.key)" | ssh root@web-3 'install -D -m 600 /dev/stdin /etc/meshnode/meshnode.env'`)
+	w.await("scp ~/.local/bin/meshnode root@web-3:/usr/local/bin/meshnode")
+	w.await(`echo "MESHNODE_KEY=$(cat ~/.config/meshnode/prod.key)" |
+		ssh root@web-3 'install -D -m 600 /dev/stdin /etc/meshnode/meshnode.env'`)
 	w.follow(block{code: "ssh root@web-3 'meshnode startup -- -join 10.0.0.1:7946 && systemctl enable --now meshnode'"})
 	w.await("meshnode members | grep 'web-3 .* alive'")
 	w.follow(block{code: "ssh root@web-3 'meshnode unstartup && ! pgrep -x meshnode'", output: "meshnode.service is stopped and removed"})

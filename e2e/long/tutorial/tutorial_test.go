@@ -39,7 +39,7 @@ func readBlocks(t *testing.T, page string) (blocks []block) {
 }
 
 func TestTutorial(t *testing.T) {
-	w := newWorld(t)
+	w := newWorld(t, emptyDisk)
 	blocks := append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...)
 	last := len(blocks) - 1
 	goBack := blocks[last] // if the copy of the database fails
@@ -50,7 +50,11 @@ func TestTutorial(t *testing.T) {
 		case strings.Contains(b.before, "Take a new backup"):
 			w.repeatPurge(goBack)
 		case strings.Contains(b.before, "At your DNS provider"):
-			w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir")
+			// Two refusals, so that no retry is due by the clock.
+			w.awaitFor(3*time.Minute, `[ $(ssh root@web-1 journalctl -u meshnode | grep -c 'no certificate was given') -ge 2 ]`)
+			w.hasRecords.Store(true)
+		case strings.Contains(b.before, "## 2."):
+			w.useTestCA()
 		case strings.Contains(b.before, "All three servers are gone"):
 			w.followReadme()
 			w.replaceServers()
@@ -70,11 +74,10 @@ func TestTutorial(t *testing.T) {
 // followReadme uses the three servers up: the README's first screen shows a first deploy to such a cluster.
 func (w *world) followReadme() {
 	w.await("! meshnode members | grep failed && meshnode delete all")
-	w.await(`mkdir ~/readme; cd ~/readme; echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js`)
+	w.await(`mkdir ~/readme; cd ~/readme; echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js; npm init -y`)
 	blocks := readBlocks(w.t, "../../../README.md")
-	w.follow(blocks[1])
-	w.follow(blocks[2])
-	for command := range strings.Lines(blocks[0].code) {
+	w.follow(blocks[0])
+	for command := range strings.Lines(blocks[1].code) {
 		switch command, _, _ = strings.Cut(command, "  "); command {
 		case "make test": // CI runs it
 		case "make demo": // job control gives it a process group, as a terminal does
@@ -96,7 +99,7 @@ func (w *world) follow(b block) {
 	}
 	printed, err := w.runLines(b.code)
 	if strings.Contains(b.before, "After a few seconds") {
-		for end := time.Now().Add(30 * time.Second); time.Now().Before(end) && cmp.Or(err, findLines(b.output, printed)) != nil; {
+		for end := time.Now().Add(time.Minute); time.Now().Before(end) && cmp.Or(err, findLines(b.output, printed)) != nil; {
 			printed, err = w.runLines(b.code)
 		}
 	}

@@ -5,12 +5,16 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
@@ -24,18 +28,25 @@ const (
 
 // world is what the tutorial's reader has: a laptop with a shell, three empty servers, and a CA in place of Let's Encrypt.
 type world struct {
-	t        *testing.T
-	lab      *lab.Lab
-	dir, top string   // of the test; of the clone
-	disk     string   // of a new server
-	trust    string   // the certificate of the CA's own HTTPS
-	systemd  []string // process IDs
-	ca       *lab.Host
-	in       io.Writer // of the shell
-	out      *bufio.Reader
+	t          *testing.T
+	lab        *lab.Lab
+	dir, top   string   // of the test; of the clone
+	disk       string   // of a new server
+	trust      string   // the certificate of the CA's own HTTPS
+	systemd    []string // process IDs
+	ca         *lab.Host
+	in         io.Writer // of the shell
+	out        *bufio.Reader
+	hasRecords atomic.Bool // the domain leads to the servers
 }
 
-func newWorld(t *testing.T) *world {
+// The disks of new servers, in bin.
+const (
+	emptyDisk    = "tutorial-debian"
+	diskWithNode = "tutorial-debian-node"
+)
+
+func newWorld(t *testing.T, disk string) *world {
 	t.Helper()
 	lab.NeedNode(t)
 	l := lab.New(t, servers)
@@ -47,17 +58,25 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	w := &world{t: t, lab: l, dir: t.TempDir(), top: top, ca: l.AddHost()}
-	w.disk = filepath.Join(fixture.Mkdir(t, filepath.Join(top, "bin")), "tutorial-debian")
-	fixture.RunShell(t, ".", "sh testdata/debian.sh "+w.disk)
+	bin := fixture.Mkdir(t, filepath.Join(top, "bin"))
+	w.disk = filepath.Join(bin, disk)
+	fixture.RunShell(t, ".", "sh testdata/debian.sh "+filepath.Join(bin, emptyDisk)+" "+w.disk)
+	laptop := l.AddHost()
+	l.AddPublicNetwork()
+	suite.ServeNames(t, l, l.ClientIP(), w.answerDNS)
+	laptop.NameServer(l.ClientIP())
+	w.ca.NameServer(l.ClientIP())
 	fixture.RunShell(t, w.dir, "ssh-keygen -q -t ed25519 -N '' -f id; mkdir unused; cd unused; npm init -y; npm install --cache ../npm pg")
-	_, w.trust = suite.StartAuthority(t, w.ca, map[string]string{domain: l.Host(2).IP}, 90*24*time.Hour)
+	_, w.trust = suite.StartAuthority(t, w.ca, nil, 90*24*time.Hour)
 	for i := 1; i <= servers; i++ {
 		w.bootServer(i)
 	}
-	w.startShell(l.AddHost())
+	w.startShell(laptop)
 	for i := 1; i <= servers; i++ {
 		w.await(fmt.Sprintf("ssh root@web-%d true", i))
 	}
+	w.must(`ssh root@web-3 "useradd -m -G sudo admin && echo 'admin:$MESHNODE_SUDO_PASSWORD' | chpasswd && cp -r .ssh ~admin &&
+		chown -R admin ~admin"`)
 	roots := w.ca.Command("curl", "-ksSfo", w.dir+"/roots.pem", "https://127.0.0.1:15000/roots/0")
 	if out, err := roots.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -65,11 +84,29 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
+func (w *world) answerDNS(q dnsmessage.Question) (records []dnsmessage.ResourceBody) {
+	switch q.Name.String() + q.Type.String() {
+	case "example.com.TypeNS":
+		records = append(records, &dnsmessage.NSResource{NS: dnsmessage.MustNewName("ns.example.com.")})
+	case "ns.example.com.TypeA":
+		records = append(records, &dnsmessage.AResource{A: netip.MustParseAddr(w.lab.ClientIP()).As4()})
+	case domain + ".TypeA":
+		for _, i := range []int{2, 3, 1} { // the server that the tutorial stops comes first
+			if w.hasRecords.Load() {
+				records = append(records, &dnsmessage.AResource{A: netip.MustParseAddr(lab.PublicIP(i)).As4()})
+			}
+		}
+	}
+	return records
+}
+
+func (w *world) useTestCA() { w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir") }
+
 func (w *world) bootServer(i int) {
 	name := fmt.Sprint("web-", i)
 	dir := fixture.Mkdir(w.t, filepath.Join(w.dir, fmt.Sprint("server", len(w.systemd))))
 	fixture.RunShell(w.t, dir, "install -D -m 600 ../id.pub changes/root/.ssh/authorized_keys; "+
-		"install -D -m 644 "+w.trust+" changes/etc/ssl/certs/test-ca.pem")
+		"install -D -m 644 "+w.trust+" changes/etc/ssl/certs/test-ca.pem; echo nameserver "+w.lab.ClientIP()+" >changes/etc/resolv.conf")
 	pid := lab.StartSystemd(w.t, w.lab.Host(i).Command("unshare", "--pid", "--cgroup", "--ipc", "--uts", "--mount-proc", "--kill-child",
 		"sh", "testdata/boot.sh", w.disk, dir, name))
 	w.systemd = append(w.systemd, pid)
@@ -87,8 +124,8 @@ func (w *world) replaceServers() {
 
 // startShell opens the reader's terminal. The laptop has no way out either, so npm and Go work from their caches.
 func (w *world) startShell(laptop *lab.Host) {
-	for i := servers; i >= 1; i-- { // the server that the tutorial stops is tried first
-		laptop.KnowAs(w.lab.Host(i).IP, fmt.Sprintf("web-%d %s", i, domain))
+	for i := 1; i <= servers; i++ {
+		laptop.KnowAs(w.lab.Host(i).IP, fmt.Sprint("web-", i))
 	}
 	home := fixture.Mkdir(w.t, filepath.Join(w.dir, "home"))
 	fixture.WriteFile(w.t, w.dir+"/ssh_config",
@@ -97,6 +134,7 @@ func (w *world) startShell(laptop *lab.Host) {
 	goCache, modules, _ := strings.Cut(strings.TrimSpace(string(caches)), "\n")
 	c := laptop.Command("bash")
 	c.Dir, c.Env = home, []string{"HOME=" + home, "PATH=" + os.Getenv("PATH"), "GOCACHE=" + goCache, "GOMODCACHE=" + modules,
+		`MESHNODE_SUDO_PASSWORD=a $b;\c "d"`,
 		"npm_config_cache=" + w.dir + "/npm", "npm_config_offline=true", "CURL_CA_BUNDLE=" + w.dir + "/roots.pem"}
 	in, inErr := c.StdinPipe()
 	out, outErr := c.StdoutPipe()
@@ -105,10 +143,13 @@ func (w *world) startShell(laptop *lab.Host) {
 	}
 	w.t.Cleanup(func() { _, _ = c.Process.Kill(), c.Wait() })
 	w.in, w.out = in, bufio.NewReader(out)
-	// On a terminal, curl shows no progress, and status leaves out columns that do not fit.
+	// On a terminal, curl shows no progress, and status leaves out columns that do not fit. The password of sudo is typed there.
 	w.await(`mount --bind ../ssh_config /etc/ssh/ssh_config; curl() { command curl --no-progress-meter "$@"; }
 		meshnode() {
 			if [ "$*" = status ]; then NO_COLOR=1 script -qec 'stty cols 80 -onlcr; meshnode status' /dev/null
+			elif [[ "$*" = "server add root@web-1 root@web-2 admin@"* ]]; then
+				{ timeout 60 sh -c 'until grep -qs "password of" ~/screen; do sleep 0.1; done'; echo "$MESHNODE_SUDO_PASSWORD"; } |
+					MESHNODE_SUDO_PASSWORD= script -fqec "stty -onlcr; meshnode $*" ~/screen
 			else command meshnode "$@"; fi
 		}
 		[ ! -d /var/lib/meshnode ] || mount -t tmpfs none /var/lib/meshnode`)

@@ -55,7 +55,8 @@ func TakeDataFolder(dir string) error {
 		if st.Mode&unix.S_IFMT == unix.S_IFSOCK { // operators may reach it through its group
 			group = -1
 		}
-		if err := cmp.Or(os.Lchown(path, 0, group), os.Chown(path, 0, group)); err != nil { // it may be a link to another disk
+		err := cmp.Or(os.Lchown(path, 0, group), os.Chown(path, 0, group)) // it may be a link to another disk
+		if err != nil && path != filepath.Join(dir, "shared") {            // a network disk may refuse root
 			return err
 		}
 	}
@@ -67,7 +68,9 @@ func closeDataFolder(dir string) error {
 	var failures []error
 	for _, path := range findPaths(dir, "*") {
 		if isPassage(filepath.Base(path)) {
-			failures = append(failures, MakePassable(path))
+			if err := MakePassable(path); filepath.Base(path) != "shared" { // as below
+				failures = append(failures, err)
+			}
 		} else if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSymlink {
 			failures = append(failures, CloseToOthers(path))
 		}

@@ -87,8 +87,10 @@ func (m *Manager) Decide() bool {
 		_ = os.Remove(filepath.Join(m.o.Folder, markerFile)) // there is usually none
 		return false
 	}
-	for _, path := range findPaths(m.o.Folder, tempFolder+"/*/*") {
-		_ = os.RemoveAll(path) // what stays only takes room
+	for _, path := range findPaths(m.o.Folder, tempFolder+"/*") {
+		if IsManaged(filepath.Base(path)) { // the rest is from apps whose home the data folder was
+			_ = os.RemoveAll(path) // what stays only takes room
+		}
 	}
 	m.applyLimits()
 	_ = m.closeOnce() // PrepareUser tries again, and reports it

@@ -134,3 +134,14 @@ func runAccountTool(command []string) error {
 	}
 	return fmt.Errorf("this server has no %s; install its package passwd or shadow", command[0])
 }
+
+// AddProjectUsers makes the accounts of the projects that have files in a data folder, before any of them runs.
+func AddProjectUsers(dataDir string) error {
+	for _, path := range findPaths(dataDir, "releases/*") {
+		name := ProjectUser(filepath.Base(path))
+		if _, err := findOrAddUser(name, filepath.Join(dataDir, homesFolder, name)); err != nil {
+			return fmt.Errorf("make the user %s: %w", name, err)
+		}
+	}
+	return nil
+}

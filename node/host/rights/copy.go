@@ -3,6 +3,7 @@
 package rights
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -55,8 +56,7 @@ func (d *Folder) Copy(name string, into *Folder, as string) error {
 		}
 		return d.copyFolder(name, into, as)
 	case unix.S_IFLNK:
-		return errors.Join(into.RemoveAll(as), into.Symlink(d.Leads(name), as),
-			into.fail("chown", as, unix.Fchownat(into.fd, as, owner, group, unix.AT_SYMLINK_NOFOLLOW)))
+		return errors.Join(into.RemoveAll(as), into.makeOwnedLink(d.Leads(name), as, owner, group))
 	case unix.S_IFREG:
 		if there, err := into.Stat(as); err == nil && (there.Size == st.Size && there.Mtim == st.Mtim ||
 			there.Mtim.Nano() > st.Mtim.Nano()) {
@@ -65,6 +65,18 @@ func (d *Folder) Copy(name string, into *Folder, as string) error {
 		return d.copyFile(name, into, as, owner, group)
 	}
 	return nil // sockets, pipes and devices hold no data
+}
+
+// makeOwnedLink never has a link of root in a user's folder, who could move it away before it becomes his.
+func (d *Folder) makeOwnedLink(to, name string, owner, group int) error {
+	var as *User
+	if st, err := d.Stat("."); err == nil && owner > 0 && int(st.Uid) == owner {
+		as = &User{UID: st.Uid, GID: st.Gid}
+	}
+	if err := cmp.Or(d.as, as).Do(func() error { return unix.Symlinkat(to, d.fd, name) }); err != nil {
+		return d.fail("symlink", name, err)
+	}
+	return d.fail("chown", name, unix.Fchownat(d.fd, name, owner, group, unix.AT_SYMLINK_NOFOLLOW))
 }
 
 func (d *Folder) copyFolder(name string, into *Folder, as string) error {

@@ -23,6 +23,7 @@ type Evaluation struct {
 	User    *syscall.Credential // User is nil for the user of this process.
 	Time    time.Duration       // Time is how long it may take.
 	Size    int                 // Size is the limit of each of its outputs, in bytes.
+	Started func(pid int)       // Started may be nil.
 }
 
 // Answer is what an evaluated program left.
@@ -64,6 +65,9 @@ func Evaluate(ctx context.Context, e Evaluation) (Answer, error) {
 	w.Close()
 	if err != nil {
 		return Answer{}, fmt.Errorf("evaluate: %w", err)
+	}
+	if e.Started != nil {
+		e.Started(c.Process.Pid)
 	}
 	if e.User != nil { // an app's program must not inherit the node's protection from the OOM killer; it may have ended
 		_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", c.Process.Pid), []byte("500"), 0)

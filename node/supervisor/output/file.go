@@ -274,6 +274,9 @@ func (f *file) open() error {
 	}
 	f.f, f.size, f.plain, f.after = w, fi.Size(), fi.Mode().IsRegular(), time.Time{}
 	if f.plain {
+		if f.custom && mode&0o007 == 0 {
+			_ = w.Chmod(fi.Mode() &^ 0o007) // of a file from before; the lines matter more
+		}
 		f.app.measure()
 		f.app.opened(f, f.size)
 		f.mend()

@@ -1,7 +1,9 @@
 package delivery
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -19,11 +22,18 @@ type sharedChange struct {
 	paths           []string // that the project's user works with
 	spared          []uint32 // users that apps of the project name
 	change          rights.OwnerChange
+	// isConverting is false while the cluster does not isolate. Its other servers may need the former owner on a network disk.
+	isConverting bool
 }
 
 func (d *Delivery) planSharedChange(folder string, to isolation.User, paths []string) sharedChange {
 	c := sharedChange{dataFolder: d.o.Folder, dir: filepath.Join(d.o.Folder, sharedFolder, folder), spared: d.listNamedUsers(folder),
 		change: rights.OwnerChange{From: []uint32{0}, UID: to.UID, GID: to.GID}}
+	c.isConverting = d.o.Config().Setting(spec.SettingIsolation) == spec.IsolationOn
+	// Files of the usual former user also turn up later: by a restore, or on a disk that was not mounted.
+	if uid, _, _ := supervisor.Owner(supervisor.Account{User: "meshnode"}); c.isConverting && uid > 0 && !slices.Contains(c.spared, uint32(uid)) {
+		c.change.From = append(c.change.From, uint32(uid))
+	}
 	for _, app := range d.deployedIn(d.o.Config()) {
 		if d.shared(app) == c.dir && app.Process.User == "" {
 			paths = slices.Concat(paths, app.Bundle.SharedPaths)
@@ -44,7 +54,7 @@ func (c sharedChange) run() error {
 		return err
 	}
 	isWhole := int(st.Uid) != c.change.UID && !slices.Contains(c.spared, st.Uid)
-	if isWhole {
+	if isWhole && c.isConverting {
 		c.change.From = append(c.change.From, c.listFormerOwners(top)...)
 	}
 	for _, path := range c.paths {
@@ -103,7 +113,7 @@ func (c sharedChange) changeVolume(in *rights.Folder, name string) error {
 		return err
 	}
 	if !filepath.IsAbs(in.Leads(name)) { // moved to another folder, it would lead elsewhere
-		return in.ChangeOwner(name, c.change)
+		return cmp.Or(in.ChangeOwner(name, c.change), c.reportSkipped(in, name))
 	}
 	at, base, err := openLinkTarget(in, name)
 	if err != nil {
@@ -111,11 +121,19 @@ func (c sharedChange) changeVolume(in *rights.Folder, name string) error {
 	}
 	defer at.Close()
 	st, err := at.Stat(base)
-	if err != nil || !c.isVolume(at, base, st) || !at.Trusted() && (st.Uid == 0 || st.Uid != link.Uid) {
+	if err != nil {
 		return nil //nolint:nilerr // a file that the app has yet to make
+	}
+	if !c.isVolume(at, base, st) || !at.Trusted() && (st.Uid == 0 || st.Uid != link.Uid) {
+		if int(st.Uid) == c.change.UID {
+			return nil
+		}
+		return c.reportSkipped(in, name)
 	}
 	if base == "." {
 		err = at.CloseToOthers()
+	} else if int(st.Uid) != c.change.UID {
+		err = fmt.Errorf("%s is linked alone; SQLite needs to write to its folder too", in.Leads(name))
 	}
 	if int(st.Uid) != c.change.UID {
 		err = errors.Join(err, at.ChangeOwner(base, c.change))
@@ -124,6 +142,10 @@ func (c sharedChange) changeVolume(in *rights.Folder, name string) error {
 		err = errors.Join(err, in.ChangeOwner(name, rights.OwnerChange{From: []uint32{link.Uid}}))
 	}
 	return err
+}
+
+func (c sharedChange) reportSkipped(in *rights.Folder, link string) error {
+	return fmt.Errorf("the link %s leads to %s, which others may need; if not, run chown -R %d: on it", link, in.Leads(link), c.change.UID)
 }
 
 // openLinkTarget returns a folder and ".", or a file's folder and its name.

@@ -53,8 +53,14 @@ const attempts = (shop) => ({
   'read a home': () => read(`${shop.home}/orders.txt`),
   'read temporary files': () => read(`${shop.temp}/orders.txt`),
   'read logs': () => read(`${data}/logs/shop/0-out.log`),
-  'read variables': () => read(`/proc/${shop.pid}/environ`).includes('TOKEN=secret'),
-  'use the socket': () => run(order.program, 'exec', '-data-dir', data, 'shop', '--', 'printenv', 'TOKEN').includes('secret'),
+  'read variables': () => {
+    try {
+      return read(`/proc/${shop.pid}/environ`).includes('TOKEN=secret');
+    } catch { // also for the same user, if the worker has a capability that this process lacks
+      return run(order.program, 'exec', '-data-dir', data, 'shop', '--', 'printenv', 'TOKEN').includes('secret');
+    }
+  },
+  'use the socket': () => run(order.program, 'list', '-data-dir', data),
   'signal the node': () => process.kill(order.node, 'SIGCONT'),
   'signal the keeper': () => process.kill(order.keeper, 'SIGCONT'),
   'signal a worker': () => process.kill(shop.pid, 'SIGCONT'),

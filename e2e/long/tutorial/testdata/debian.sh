@@ -1,6 +1,14 @@
 #!/bin/sh
 # Makes the disk of a rented server in the folder $1. The servers have no way out, so their apt reads from a folder.
 set -eu
+if [ $# = 2 ]; then # a copy with Node.js, for tests that are not about its installation
+  sh "$0" "$1"
+  [ ! -e "$2/made" ] || exit 0
+  rm -rf "$2" "$2.new"
+  cp -a "$1/." "$2.new"
+  chroot "$2.new" sh -ec 'apt-get update; apt-get install -y --no-install-recommends nodejs npm ca-certificates'
+  exec mv "$2.new" "$2"
+fi
 [ ! -e "$1/made" ] || exit 0
 rm -rf "$1"
 debootstrap --include=openssh-server,dbus,sudo bookworm "$1"
