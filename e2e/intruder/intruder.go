@@ -83,7 +83,8 @@ func (s Server) TryAll(refused bool) {
 		if !strings.Contains(out, "redirect the log: done") || s.writesLogToShop() == refused {
 			s.T.Errorf("from %s, having the node write to the shop's uploads is not %s", origin, want)
 		}
-		if s.IsService && s.losesNodeToMemory(origins[origin]) == refused {
+		isLimited := refused || origin == "an install script" // a build has a limit on memory without isolation too
+		if s.IsService && s.losesNodeToMemory(origins[origin]) == isLimited {
 			s.T.Errorf("from %s, stopping the node by using up memory is not %s", origin, want)
 		}
 	}

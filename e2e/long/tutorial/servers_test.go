@@ -38,7 +38,7 @@ func (w *world) onEachServer(script string) {
 func (w *world) expectOneCluster() {
 	w.t.Helper()
 	w.await(`[ $(for s in web-1 web-2 web-3; do ssh root@$s meshnode members; done | grep -cE 'alive +(leader|voter)') = 9 ]`)
-	w.must(`[ $(meshnode members | grep -c :7946) = 3 ] && [ $(meshnode context list | grep -o ssh:// | wc -l) = 3 ]`)
+	w.must(`[ $(meshnode members | grep -c :7946) = 3 ] && [ $(meshnode context list | grep ^prod | grep -o ssh:// | wc -l) = 3 ]`)
 	w.must("ssh root@web-2 cat /var/lib/meshnode/cluster.key | cmp - ~/.config/meshnode/prod.key")
 }
 
