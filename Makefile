@@ -176,8 +176,9 @@ PREFIX ?= /usr/local
 
 install: ## the binary, those for servers, man page and completions below PREFIX (/usr/local)
 	@if command -v $(GO) >/dev/null; then echo "building $(BIN), also for servers"; $(MAKE) -s build build-servers; \
-	elif [ ! -x $(BIN) ] || [ -n "$$(find go.mod cmd node mesh balancer store -newer $(BIN) | head -n 1)" ]; then \
-	  echo "there is no $(GO) in PATH; with sudo, first run as yourself: make build build-servers" >&2; exit 1; fi
+	else for file in $(BIN) $(SERVERS:%=$(BIN)-linux-%); do \
+	  [ -x $$file ] && [ -z "$$(find go.mod cmd node mesh balancer store -newer $$file | head -n 1)" ] || { \
+	  echo "there is no $(GO) in PATH; with sudo, first run as yourself: make build build-servers" >&2; exit 1; }; done; fi
 	deploy/packages/install.sh $(BIN) "$(DESTDIR)$(PREFIX)"
 
 uninstall: ## removes what install has put there

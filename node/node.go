@@ -245,7 +245,8 @@ func (n *Node) open(ctx context.Context, after *join.YieldError) error {
 	n.closeLater("peer port", n.cluster.Mux.Close)
 	n.insights = control.NewInsights(n.dir.Path(events.FileName), n.cluster, n.joiner.Keys, n.log)
 	n.closeLater("events", n.insights.Events.Close)
-	n.insights.Events.Record(api.Event{Kind: "server", Text: fmt.Sprintf("the node of %s has started, version %s", n.s.Node, n.o.Version)})
+	n.insights.Events.Record(api.Event{Kind: "server",
+		Text: fmt.Sprintf("the node of %s has started, version %s", n.s.Node, api.ShortVersion(n.o.Version))})
 	for _, step := range []func(context.Context) error{n.openStore, n.openAddresses, n.openPlane, n.openGossip, n.openPeers, n.openLoops, n.openHTTP, n.openOperators} {
 		if err := step(ctx); err != nil {
 			return err

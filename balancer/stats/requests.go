@@ -78,6 +78,8 @@ func (r *Requests) Add(other *Requests) {
 
 // Counter counts the requests of one app on one server.
 type Counter struct {
+	Routes RouteTable
+
 	mu     sync.Mutex // guards all below
 	recent Requests   // since TakeRecent
 	before Requests

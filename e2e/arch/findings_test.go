@@ -1,39 +1,27 @@
 package arch
 
 import (
+	"fmt"
 	"go/ast"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 )
 
-// Scripts go by the code of a finding, so each one that the node makes has a code, and the manual lists it.
-func TestEachFindingHasACode(t *testing.T) {
+// Scripts go by the code of a finding, so the manual lists each one with its severity.
+func TestManualListsEachFinding(t *testing.T) {
 	h := open(t)
 	manual, err := os.ReadFile(filepath.Join(root, "docs/monitoring.md"))
-	kinds, unread := os.ReadFile(filepath.Join(root, "node/api/findings.go"))
-	if err != nil || unread != nil {
-		t.Fatal(err, unread)
+	if err != nil {
+		t.Fatal(err)
 	}
 	each(h, code, func(f source, c *ast.CompositeLit) {
-		if pkg, name, _ := named(importsOf(f), c.Type); pkg != module+"/node/api" || name != "Warning" || len(c.Elts) == 0 ||
-			!strings.HasPrefix(f.room, "node") {
+		if fmt.Sprint(c.Type) != "Kind" || f.room != "node/api/findings" {
 			return
 		}
-		for _, element := range c.Elts {
-			field := element.(*ast.KeyValueExpr)
-			if key := field.Key.(*ast.Ident).Name; key == "Since" {
-				return
-			} else if key != "Code" {
-				continue
-			}
-			if word, ok := literal(field.Value); ok &&
-				!(strings.Contains(string(manual), "`"+word+"`") && strings.Contains(string(kinds), word)) {
-				t.Error(h.at(c, "the code %s is not in api.FindingKinds, or not in the manual", word))
-			}
-			return
+		if word, ok := literal(c.Elts[0]); ok && !regexp.MustCompile(fmt.Sprintf("`%s` [|].*`%s`", c.Elts[1], word)).Match(manual) {
+			t.Error(h.at(c, "the manual lacks the code %s with this severity", word))
 		}
-		t.Error(h.at(c, "a finding without a code"))
 	})
 }

@@ -85,6 +85,8 @@ var printed = map[string]string{
 	"recover.go":    "`recover`: api.Recovery",
 	"releases.go":   "`releases`: list of api.Release",
 	"restoring.go":  "", // as change.go
+	"routes.go":     "`routes`: list of api.SiteRoute",
+	"server.go":     "`server add`, `server upgrade`: list of api.MemberStatus; `server remove`: cli.left",
 	"set.go":        "`set`: object, the settings by name",
 	"snapshot.go":   "`snapshot inspect`: cli.inspected",
 	"status.go":     "`status`: api.Status",

@@ -100,6 +100,9 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 	if out := first.Must("events").Out; strings.Contains(out, "lost contact") || strings.Contains(out, "db/0 on h1 serves") {
 		t.Errorf("an orderly stop or start is told as trouble:\n%s", out)
 	}
+	if out := first.Must("status", "-json").Out; !strings.Contains(out, `"server_stopped"`) || strings.Contains(out, `"server_failed"`) {
+		t.Errorf("a server that was stopped in order is an alarm:\n%s", out)
+	}
 
 	stopped.Kill()
 	stopped.Restart()

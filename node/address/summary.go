@@ -1,10 +1,11 @@
 package address
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
 	"meshnode/store/spec"
@@ -57,31 +58,26 @@ func (s *summary) add(node string, reports []api.LocalAddress) {
 
 func (s *summary) warnings() []api.Warning {
 	var out []api.Warning
-	warn := func(remedy, format string, args ...any) {
-		what := "the address " + s.status.Address + " " + fmt.Sprintf(format, args...)
-		out = append(out, api.Warning{Code: "address", Subject: s.status.Address, What: what, Remedy: remedy})
+	warn := func(kind findings.Kind, args ...any) {
+		out = append(out, kind.New(findings.Subject(s.status.Address), args...))
 	}
 	for o, nodes := range s.unable {
-		warn(o.remedy, "cannot move to %s: %s", strings.Join(nodes, ", "), o.what)
+		warn(findings.AddressCannotMove, strings.Join(nodes, ", "), o.what, o.remedy)
 	}
 	if s.owner.Unrouted {
-		warn(fmt.Sprintf("add the length of its network: meshnode set address=%s/LENGTH@%s", s.status.Address, s.owner.Interface),
-			"may not answer: %s has no route to its network through %s", s.status.Node, s.owner.Interface)
+		warn(findings.AddressUnrouted, s.status.Node, s.owner.Interface)
 	}
 	if len(s.owner.Unserved) > 0 {
-		warn("check these apps, and the network between the servers", "stays on %s, which reaches no worker of %s: no server serves more",
-			s.status.Node, strings.Join(s.owner.Unserved, ", "))
+		warn(findings.AddressUnserved, s.status.Node, strings.Join(s.owner.Unserved, ", "))
 	}
 	switch {
 	case len(s.owners) > 1:
-		warn("ARP must pass between the servers: turn off ARP suppression (EVPN); in a cloud, move the provider's address with a job",
-			"is on several servers: %s", strings.Join(s.owners, ", "))
+		warn(findings.AddressTwice, strings.Join(s.owners, ", "))
 	case s.owner.Holder != "":
-		warn("remove it from that machine, or choose another address", "is on %s and also on the machine %s", s.owners[0], s.owner.Holder)
+		warn(findings.AddressShared, s.owners[0], s.owner.Holder)
 	case len(s.unable[configuredByOther()]) > 0: // that warning names the machine
 	case s.status.State == api.AddressForeign:
-		warn("remove it from that machine, and the cluster takes it; or choose another address",
-			"is held by the foreign machine %s", s.status.MAC)
+		warn(findings.AddressForeign, s.status.MAC)
 	}
 	slices.SortFunc(out, func(a, b api.Warning) int { return strings.Compare(a.What, b.What) })
 	return out

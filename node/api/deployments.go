@@ -62,9 +62,6 @@ type Deployment struct {
 // DeploymentHeld is the State of a deployment that waits for its promotion.
 const DeploymentHeld = "held"
 
-// TakenBack is the reason of a release that an operator has cancelled.
-const TakenBack = "taken back with meshnode rollback"
-
 // DeploymentItem is one app of a deployment.
 type DeploymentItem struct {
 	App      string    `json:"app"`

@@ -72,8 +72,9 @@ type Listener struct {
 	State   string `json:"state"` // ListenerOpen or ListenerFailed
 	Error   string `json:"error"` // why it failed, else empty
 	Learned bool   `json:"learned"`
-	Key     string `json:"key,omitempty"`  // the name under which workers listen on it
-	Held    bool   `json:"held,omitempty"` // a worker listens on it
+	Key     string `json:"key,omitempty"`    // the name under which workers listen on it
+	Held    bool   `json:"held,omitempty"`   // a worker listens on it
+	Denied  bool   `json:"denied,omitempty"` // the node's user may not open it
 }
 
 // States of Listener.
@@ -138,6 +139,7 @@ type LocalStatus struct {
 
 // LocalInsights is what a server has watched over time.
 type LocalInsights struct {
+	Stopped []string `json:"stopped,omitempty"` // the servers that it knows to have shut down in order
 	// FirstSeen has the findings by their Key, from the server that watches them.
 	FirstSeen map[string]time.Time `json:"first_seen,omitempty"`
 	Usage     *LocalUsage          `json:"usage,omitempty"` // nil = an older release, which does not tell

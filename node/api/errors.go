@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 // Codes of Error. Scripts and callers branch on them; they never change.
@@ -29,6 +28,19 @@ type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`          // what is wrong, one plain sentence without full stop
 	Remedy  string `json:"remedy,omitempty"` // what to do about it; empty when there is nothing
+	Reason  string `json:"reason,omitempty"` // for the few errors that a client tells apart within a code
+}
+
+// Values of Error.Reason.
+const (
+	ReasonUnknownRoute = "unknown_route"
+	ReasonNoNPM        = "no_npm"
+)
+
+// WithReason sets the reason, and returns e.
+func (e *Error) WithReason(reason string) *Error {
+	e.Reason = reason
+	return e
 }
 
 // Error returns the message and, behind a semicolon, the remedy.
@@ -86,10 +98,7 @@ func httpStatus(code string) int {
 }
 
 // IsUnknownRoute reports whether a node runs a release that does not have the operation.
-func IsUnknownRoute(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && e.Code == CodeNotFound && strings.HasPrefix(e.Message, "there is no route")
-}
+func IsUnknownRoute(err error) bool { return ReasonOf(err) == ReasonUnknownRoute }
 
 // IsRefusal reports whether the node has declined a request, so that nothing has changed.
 func IsRefusal(err error) bool {

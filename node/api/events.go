@@ -11,13 +11,23 @@ type Event struct {
 	ID   string    `json:"id"`   // is the same on all servers
 	Time time.Time `json:"time"` // by the clock of the server that saw it
 	// Kind is `deploy`, `app`, `worker`, `job`, `service`, `server`, `address`, `certificate`, `finding` or `resolved`.
-	Kind     string `json:"kind"`
-	Severity string `json:"severity,omitempty"` // `critical` or `warning`; missing if nothing is wrong
-	App      string `json:"app,omitempty"`      // the app or project that it concerns
-	Node     string `json:"node"`               // the server that saw it
-	Text     string `json:"text"`               // what has happened, and why
-	Finding  string `json:"finding,omitempty"`  // is the same for a finding and its end
+	Kind     string   `json:"kind"`
+	Severity string   `json:"severity,omitempty"` // `critical` or `warning`; missing if nothing is wrong
+	App      string   `json:"app,omitempty"`      // the app or project that it concerns
+	Node     string   `json:"node"`               // the server that saw it
+	Text     string   `json:"text"`               // what has happened, and why
+	Finding  string   `json:"finding,omitempty"`  // is the same for a finding and its end
+	Code     string   `json:"code,omitempty"`     // `replaced` for a worker, `released` or `refused` for a change
+	Release  uint64   `json:"release,omitempty"`  // with `released`, of the last app
+	Nodes    []string `json:"nodes,omitempty"`    // those of its finding
 }
+
+// Values of Event.Code.
+const (
+	EventReplaced = "replaced"
+	EventReleased = "released"
+	EventRefused  = "refused"
+)
 
 // Repeats reports whether an app can have so many events of this kind that an overview shows only the last.
 func (e Event) Repeats() bool { return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" }
@@ -64,4 +74,12 @@ func (EventQuery) from(r Request) (q EventQuery, err error) {
 // EventBatch are events for a server that keeps copies. An empty one only asks it to look at the findings.
 type EventBatch struct {
 	Events []Event `json:"events"`
+}
+
+// WebhookResponse is what has become of a test message.
+type WebhookResponse struct {
+	Format string `json:"format"`
+	Status int    `json:"status"`
+	Body   string `json:"body"`  // its beginning
+	Error  string `json:"error"` // empty if the message was accepted
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"meshnode/balancer/stats"
 )
 
 // fake answers every backend method with what a test put into it, and keeps what it was asked.
@@ -68,6 +70,7 @@ func (f *fake) operators() []Route {
 	return []Route{
 		OpExec.By(acceptEcho), by(f, OpBuilder, Builder{}), OpBuild.By(nil),
 		by(f, OpAssets, AssetReport{}), by(f, OpEvents, []Event{}), by(f, OpHistory, []Point{}),
+		by(f, OpRoutes, []SiteRoute{}), by(f, OpTestNotify, WebhookResponse{}),
 		by(f, OpStatus, f.status), by(f, OpApps, Apps{}), by(f, OpData, []Warning{}), by(f, OpWorkers, f.workers), by(f, OpDescribe, f.description), by(f, OpProgress, f.progress), by(f, OpExplain, Explanation{App: "api"}),
 		by(f, OpReleases, []Release{{Release: 3, State: ReleaseServing}}), OpLogs.By(f.logs), by(f, OpStart, changed()), by(f, OpReload, changed()), by(f, OpScale, changed()),
 		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
@@ -94,6 +97,7 @@ func (f *fake) peers() []Route {
 		by(f, OpLocalExplain, Explanation{App: "api"}), by(f, OpLocalTend, None{}), by(f, OpLocalAdmissions, []Admission{{Node: "d"}}), by(f, OpLocalAdmit, Admission{Node: "d"}),
 		by(f, OpLeadRotation, Rotation{Key: "k"}), by(f, OpKeyState, KeyState{Key: "k"}), by(f, OpStepKey, None{}), by(f, OpKnock, Knocked{}),
 		by(f, OpLocalEvents, []Event{}), by(f, OpCopyEvents, None{}), by(f, OpLocalHistory, []LocalStep{}), by(f, OpInspect, Evidence{}),
+		by(f, OpLocalRoutes, map[string][]stats.Route{}),
 		OpLocalExec.By(acceptEcho), by(f, OpEcho, Echo{}), by(f, OpClaimPrimary, []PrimaryClaim{}),
 		by(f, OpLocalLook, Look{Node: "a"}), by(f, OpChunks, Blob("\x00\xff")), by(f, OpLackedChunks, ChunkNames{}),
 		by(f, OpAssetLedgers, AssetLedgers{}),

@@ -18,11 +18,20 @@ type Warning struct {
 
 	Code     string    `json:"code,omitempty"`     // its kind, one of the [codes](monitoring.md#codes)
 	Severity string    `json:"severity,omitempty"` // `critical`, `warning` or `note`
-	Subject  string    `json:"subject,omitempty"`  // the server, host or address that it concerns, if it is about no app
+	Subject  string    `json:"subject,omitempty"`  // the server, host, address, operator or route that it concerns
 	Since    time.Time `json:"since,omitzero"`     // when it began, or was first seen
 	Requests uint64    `json:"requests,omitempty"` // how many requests it has affected, where they are counted
 	Cause    string    `json:"cause,omitempty"`    // of `slow`: `dependency`, `cpu`, `queue`, `clients` or `neighbours`; missing if unclear
+	Nodes    []string  `json:"nodes,omitempty"`    // the servers that its text names, if it is about an app
+	Routes   []string  `json:"routes,omitempty"`   // the routes that its text names
+	Template string    `json:"template,omitempty"` // only between servers: its text, with marks for servers and requests
 }
+
+// Marks in Warning.Template.
+const (
+	NodesMark = "\x00n"
+	CountMark = "\x00c"
+)
 
 // Key is the same for a finding as long as it lasts, though its figures change.
 func (w Warning) Key() string { return w.Code + "\t" + w.App + "\t" + w.Subject }
@@ -40,7 +49,7 @@ const (
 	SeverityNote     = "note" // advice, of which nobody is notified
 )
 
-// Codes of the findings that code looks for. FindingKinds has all.
+// Codes of the findings that code looks for. Package findings has all.
 const (
 	FindingWorkerHung = "worker_hung"
 	FindingSuspect    = "suspect"
@@ -52,37 +61,16 @@ const (
 	FindingOther      = "other"
 )
 
-// FindingKinds returns the codes of each severity. A finding may name a higher one itself.
-func FindingKinds() map[string][]string {
-	return map[string][]string{
-		SeverityCritical: {FindingMajority, FindingServer, "app_failed", "port_closed", "disk_full", "disk_failing", "secret_unreadable",
-			"no_lease", "pinned_away", "no_instance_serves", "two_primaries"},
-		SeverityWarning: {FindingSlow, FindingFailing, FindingOverloaded, "crash_loop", FindingWorkerHung, "worker_unreachable",
-			"check_failing", FindingSuspect,
-			"unplaced", "refused_release_serves", "server_silent", "peer_ejected", "memory_low", "disk_low", "disk_slow", "descriptors",
-			"configuration_behind", "certificate_missing", "certificate_expiring", "dns_hook", "address", "clock", "logs_lost", "audit_gap",
-			"shared_conflict", "left_full", "notify_failing", FindingOther},
-		SeverityNote: {"no_cluster", "majority_at_risk", "server_given_up", "drained", "exposed", "port_bypassed", "refused_files",
-			"local_data", "few_descriptors", "shared_versions"},
-	}
-}
-
 // RankOf orders severities, the most urgent first.
 func RankOf(severity string) int {
 	return slices.Index([]string{SeverityCritical, SeverityWarning, SeverityNote, ""}, severity)
 }
 
-// SortFindings gives each finding its severity, and puts the most urgent ones first. Those of older servers have no code.
+// SortFindings completes findings for an operator, and puts the most urgent ones first. Those of older servers have no code.
 func SortFindings(all []Warning) {
-	kinds := FindingKinds()
 	for i := range all {
 		w := &all[i]
-		w.Code = cmp.Or(w.Code, FindingOther)
-		for severity, codes := range kinds {
-			if w.Severity == "" && slices.Contains(codes, w.Code) {
-				w.Severity = severity
-			}
-		}
+		w.Code, w.Severity, w.Template = cmp.Or(w.Code, FindingOther), cmp.Or(w.Severity, findOldSeverity(w.Code)), ""
 	}
 	// they cause many others
 	depth := func(w Warning) int {

@@ -55,6 +55,7 @@ type Standing struct {
 	NoWorkers bool     `json:"no_workers,omitempty"` // it runs none
 	Drained   bool     `json:"drained,omitempty"`    // meshnode drain has taken its workers away
 	Temporary bool     `json:"temporary,omitempty"`  // it was started with -temporary
+	Stopped   bool     `json:"stopped,omitempty"`    // its status is `failed` because it was shut down in order
 	Isolates  bool     `json:"isolates,omitempty"`   // each project runs as a user of its own there
 	IPs       []string `json:"ips,omitempty"`        // the addresses of its interfaces, at most 16
 	// SharedFolders are the projects of which it has shared files on its disk.
@@ -197,6 +198,8 @@ type NodeProgress struct {
 	Waits   int    `json:"waits,omitempty"`   // how many of these wait for their schedule
 	Note    string `json:"note,omitempty"`    // how the last of these ended, and whether it is started again
 	Standby string `json:"standby,omitempty"` // why a worker there is on standby
+
+	StandbyCause spec.StandbyCause `json:"standby_cause,omitempty"` // the same as one word
 }
 
 // LogLine is one line of a worker's output.
@@ -238,6 +241,8 @@ type LogQuery struct {
 	Stream string    // StreamOut, StreamErr, or StreamAccess; empty for the first two
 	Lines  int       // at most so many of the past, over all; 0 = none
 	Since  time.Time // zero = from the beginning
+	Until  time.Time // zero = up to now
+	Around int       // lines of the same worker before and after each match
 	Grep   string    // a regular expression that the text must match; empty = all
 	Follow bool      // go on with new lines until the client leaves
 

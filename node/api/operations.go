@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 
+	"meshnode/balancer/stats"
+
 	"meshnode/store/spec"
 )
 
@@ -81,6 +83,9 @@ var (
 var (
 	OpHistory      = Operation[HistoryQuery, []Point]{"GET /v1/history", RoleViewer, ""}
 	OpEvents       = Operation[EventQuery, []Event]{"GET /v1/events", RoleViewer, ""}
+	OpRoutes       = Operation[RoutesQuery, []SiteRoute]{"GET /v1/routes", RoleViewer, ""}
+	OpTestNotify   = Operation[None, WebhookResponse]{"POST /v1/notify/test", RoleAdmin, ifRefused + "set"}
+	OpLocalRoutes  = Operation[RouteNames, map[string][]stats.Route]{"POST /peer/v1/routes", rolePeer, ""}
 	OpLocalHistory = Operation[HistoryQuery, []LocalStep]{"GET /peer/v1/history", rolePeer, ""}
 	OpLocalEvents  = Operation[EventQuery, []Event]{"GET /peer/v1/events", rolePeer, ""}
 	OpCopyEvents   = Operation[EventBatch, None]{"POST /peer/v1/events", rolePeer, ""}

@@ -1,8 +1,5 @@
 package api
 
-// ConflictPrefix begins the reason for a standby that another primary has caused.
-const ConflictPrefix = "two primaries: "
-
 // PrimaryClaim says that the instance of a service on one server calls itself the primary.
 type PrimaryClaim struct {
 	App    string `json:"app"`

@@ -2,6 +2,8 @@ package api
 
 import (
 	"time"
+
+	"meshnode/balancer/stats"
 )
 
 // States of Release.
@@ -55,8 +57,9 @@ type Refusal struct {
 
 // Answers are how workers have answered requests.
 type Answers struct {
-	Requests uint64 `json:"requests"`
-	Failed   uint64 `json:"failed"` // with a status of 500 and more
+	Requests uint64                      `json:"requests"`
+	Failed   uint64                      `json:"failed"`           // with a status of 500 and more
+	Routes   map[string]stats.Comparison `json:"routes,omitempty"` // only for the new release
 }
 
 // Blob is a body that is sent as it is.

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	maxLine  = 1 << 20 // bytes of one log line as JSON
-	maxGrep  = 1 << 10 // bytes
-	lineTime = 30 * time.Second
+	maxLine   = 1 << 20 // bytes of one log line as JSON
+	maxAround = 200
+	maxGrep   = 1 << 10 // bytes
+	lineTime  = 30 * time.Second
 )
 
 // MaxLogLines is how many lines of the past a query may ask for.
@@ -40,6 +41,12 @@ func (q LogQuery) values() url.Values {
 	if !q.Since.IsZero() {
 		v.Set("since", q.Since.UTC().Format(time.RFC3339Nano))
 	}
+	if !q.Until.IsZero() {
+		v.Set("until", q.Until.UTC().Format(time.RFC3339Nano))
+	}
+	if q.Around > 0 {
+		v.Set("around", strconv.Itoa(q.Around))
+	}
 	return v
 }
 
@@ -51,7 +58,13 @@ func parseLogQuery(v url.Values) (LogQuery, error) {
 			q.Apps = append(q.Apps, app)
 		}
 	}
-	var errs [3]error
+	var errs [5]error
+	if text := v.Get("until"); text != "" {
+		q.Until, errs[3] = time.Parse(time.RFC3339Nano, text)
+	}
+	if text := v.Get("around"); text != "" {
+		q.Around, errs[4] = strconv.Atoi(text)
+	}
 	if text := v.Get("lines"); text != "" {
 		q.Lines, errs[0] = strconv.Atoi(text)
 	}
@@ -73,6 +86,8 @@ func (q LogQuery) validate() error {
 		return Errorf(CodeInvalid, "", "%d lines are not between 0 and %d", q.Lines, MaxLogLines)
 	case q.Stream != "" && q.Stream != StreamOut && q.Stream != StreamErr && q.Stream != StreamAccess:
 		return Errorf(CodeInvalid, sameVersion, "there is no stream %q; there are %s, %s and %s", q.Stream, StreamOut, StreamErr, StreamAccess)
+	case q.Around < 0 || q.Around > maxAround:
+		return Errorf(CodeInvalid, "", "at most %d lines around a match can be shown", maxAround)
 	case len(q.Grep) > maxGrep:
 		return Errorf(CodeInvalid, "", "the pattern is longer than %d bytes", maxGrep)
 	}

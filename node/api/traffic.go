@@ -44,6 +44,10 @@ type LocalTraffic struct {
 	FailedSteps uint8             `json:"failed_steps,omitempty"` // a bit for each step of Recent with a failure
 	Slow        *Slowness         `json:"slow,omitempty"`
 	Failing     *Failures         `json:"failing,omitempty"`
+	// Troubled are the routes that fail or are slow there, with a weight.
+	Troubled map[string]uint64 `json:"troubled,omitempty"`
+	// Routes are those that are troubled on any server. The server that gathers asks for them afterwards.
+	Routes []stats.Route `json:"-"`
 }
 
 // Episode is a time in which requests are affected.
@@ -117,7 +121,7 @@ type Wait struct {
 // HistoryQuery asks for the past of one app, or of all.
 type HistoryQuery struct {
 	App  string
-	Step time.Duration // 5 s, a minute or 15 minutes
+	Step time.Duration // 5 s, a minute, 15 minutes or an hour
 }
 
 func (q HistoryQuery) values() url.Values {
@@ -127,8 +131,8 @@ func (q HistoryQuery) values() url.Values {
 func (HistoryQuery) from(r Request) (HistoryQuery, error) {
 	v := r.http.URL.Query()
 	seconds, _ := strconv.Atoi(v.Get("step"))
-	if seconds != 5 && seconds != 60 && seconds != 900 {
-		return HistoryQuery{}, Errorf(CodeInvalid, "", "the step must be 5, 60 or 900 seconds")
+	if seconds != 5 && seconds != 60 && seconds != 900 && seconds != 3600 {
+		return HistoryQuery{}, Errorf(CodeInvalid, "", "the step must be 5, 60, 900 or 3600 seconds")
 	}
 	return HistoryQuery{App: v.Get("app"), Step: time.Duration(seconds) * time.Second}, nil
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/control/audit"
@@ -118,7 +120,5 @@ func (c *records) warnings() []api.Warning {
 	if _, reason = c.audit.Failed(); reason == nil {
 		return nil
 	}
-	return []api.Warning{{Code: "audit_gap",
-		What:   fmt.Sprintf("changes asked of %s are not in its audit log (%d since its start): %v", c.cluster.Node, count, reason),
-		Remedy: "make room on its disk, or mend its data folder"}}
+	return []api.Warning{findings.AuditGap.New(findings.Subject(c.cluster.Node), count, reason)}
 }

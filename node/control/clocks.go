@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
 )
@@ -49,24 +50,18 @@ func WrongClocks(clocks map[string]time.Time) []api.Warning {
 	var wrong []api.Warning
 	for i, t := range shown {
 		if off := wall(t).Sub(wall(middle)); off.Abs() > clocksApart {
-			wrong = append(wrong, clockWarning(fmt.Sprintf("the clock of %s is %s", nodes[i], offOthers(off))))
+			wrong = append(wrong, findings.ClockWrong.New(findings.About{}, nodes[i], offOthers(off)))
 		}
 	}
 	if 2*len(wrong) >= len(nodes) {
 		apart := wall(sorted[len(sorted)-1]).Sub(wall(sorted[0]))
-		return []api.Warning{clockWarning(fmt.Sprintf("the clocks of %s are up to %s apart", strings.Join(nodes, ", "), inWords(apart)))}
+		return []api.Warning{findings.ClocksApart.New(findings.About{Nodes: nodes}, inWords(apart))}
 	}
 	return wrong
 }
 
 // wall is a time without what this process has measured: two clocks are compared, and no time that has passed.
 func wall(t time.Time) time.Time { return t.Round(0) }
-
-func clockWarning(what string) api.Warning {
-	return api.Warning{Code: "clock", What: what, Remedy: "set it, and have it kept (chronyd, systemd-timesyncd); traffic goes on, " +
-		"but times in logs are wrong, cron_restart comes at other times, " +
-		"and that server judges the ends of operators' certificates and join tokens by it"}
-}
 
 func offOthers(off time.Duration) string {
 	if off < 0 {

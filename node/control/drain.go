@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"meshnode/node/api/findings"
+
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/store/fsm"
@@ -45,14 +47,14 @@ func (c *local) drainWarnings() []api.Warning {
 	if !state.IsDrained(node) {
 		return nil
 	}
-	what := node + " is drained, and runs no workers"
+	pinned := ""
 	apps := maps.Collect(state.Apps.All())
 	for _, name := range slices.Sorted(maps.Keys(apps)) {
 		if app := apps[name]; app.Placement.Pinned && app.Placed[node] > 0 && !app.Stopped {
-			what += fmt.Sprintf("; %s is pinned there and waits", name)
+			pinned += fmt.Sprintf("; %s is pinned there and waits", name)
 		}
 	}
-	return []api.Warning{{Code: "drained", What: what, Remedy: "after the maintenance: meshnode drain -undo " + api.Word(node)}}
+	return []api.Warning{findings.Drained.New(findings.Subject(node), pinned)}
 }
 
 // checkNotDrained refuses a new release that no worker could try. It would count as good, and have no way back.

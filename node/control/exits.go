@@ -2,13 +2,13 @@ package control
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
 	"meshnode/node/supervisor"
@@ -104,9 +104,7 @@ func crashWarnings(all map[string]api.LocalStatus, c *spec.Cluster) []api.Warnin
 		if s.count < crashesTold || slices.ContainsFunc(s.on, func(node string) bool { return all[node].Progress[app].Error != "" }) { // that is told already
 			continue
 		}
-		out = append(out, api.Warning{Code: "crash_loop", App: app,
-			What: fmt.Sprintf("%s: workers failed %d times within %d minutes, on %s, and were started again; the last %s", app, s.count,
-				int(crashSpan.Minutes()), strings.Join(s.on, ", "), s.why), Remedy: "see: meshnode logs " + api.Word(app)})
+		out = append(out, findings.CrashLoop.New(findings.App(app, s.on...), s.count, crashSpan.Minutes(), s.why))
 	}
 	slices.SortFunc(out, func(a, b api.Warning) int { return cmp.Compare(a.What, b.What) })
 	return out

@@ -2,11 +2,11 @@ package control
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"golang.org/x/sys/unix"
 
@@ -18,64 +18,38 @@ import (
 
 // mergeFindings returns what the servers warn of. What several of them say of an app is said once, with all their names.
 func mergeFindings(all map[string]api.LocalStatus) (out []api.Warning) {
-	const here = " on \x00"
-	type sameness struct{ code, app, what, remedy string }
-	places, nodes := make(map[sameness]int), make(map[int][]string)
 	for _, node := range slices.Sorted(maps.Keys(all)) {
 		for _, w := range all[node].Warnings {
-			if w.App == "" {
-				w.Subject = cmp.Or(w.Subject, node)
-			}
-			before, after, named := strings.Cut(w.What, " on "+node)
-			if w.App == "" || !named || after != "" && !strings.ContainsAny(after[:1], " :,") {
-				out = append(out, w)
-				continue
-			}
-			if w.What = before + here + after; w.Code == api.FindingOverloaded {
-				w.What = strings.Replace(w.What, fmt.Sprintf(" away %d ", w.Requests), " away \x01 ", 1)
-			}
-			same := sameness{w.Code, w.App, w.What, w.Remedy}
-			i, known := places[same]
-			if known {
-				out[i].Requests += w.Requests
-			} else {
-				i, places[same], out = len(out), len(out), append(out, w)
-			}
-			if !slices.Contains(nodes[i], node) {
-				nodes[i] = append(nodes[i], node)
-			}
+			out = append(out, api.CompleteOldFinding(w, node))
 		}
 	}
-	for i, names := range nodes {
-		out[i].What = strings.NewReplacer(here, " on "+strings.Join(names, ", "), "\x01", fmt.Sprint(out[i].Requests)).Replace(out[i].What)
-	}
-	return once(out)
+	return findings.Merge(out)
 }
 
 // rankFindings gives findings the time of their beginning, and sorts them by severity.
-func rankFindings(findings []api.Warning, all map[string]api.LocalStatus, now time.Time) []api.Warning {
-	for i := range findings {
-		w := &findings[i]
+func rankFindings(found []api.Warning, all map[string]api.LocalStatus, now time.Time) []api.Warning {
+	for i := range found {
+		w := &found[i]
 		w.Since = cmp.Or(w.Since, now)
 	}
-	api.SortFindings(findings)
+	api.SortFindings(found)
 	for _, l := range all {
-		for i := range findings {
-			if first, seen := l.FirstSeen[findings[i].Key()]; seen {
-				findings[i].Since = first
+		for i := range found {
+			if first, seen := l.FirstSeen[found[i].Key()]; seen {
+				found[i].Since = first
 			}
 		}
 	}
-	for i := range findings {
-		findings[i].Since = findings[i].Since.UTC().Truncate(time.Second)
+	for i := range found {
+		found[i].Since = found[i].Since.UTC().Truncate(time.Second)
 	}
-	return findings
+	return found
 }
 
-// A server is low on memory or disk below both a share and a size, so that neither a small nor a huge one warns all the time.
+// A server is low on memory below both a share and a size, because a large one may be meant to use nearly all.
 const (
 	lowMemoryShare, lowMemory = 0.05, 1 << 30
-	lowDiskShare, lowDisk     = 0.05, 2 << 30
+	lowDiskShare              = 0.05
 )
 
 func measureFree(dataFolder string) *api.Free {
@@ -99,12 +73,10 @@ func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 		return nil
 	}
 	if isLowOnMemory(free) {
-		out = append(out, api.Warning{Code: "memory_low", What: fmt.Sprintf("%s has only %d MiB of memory left", node, free.Memory>>20),
-			Remedy: "see which workers have grown: meshnode list; max_memory_restart replaces them before the kernel kills one"})
+		out = append(out, findings.MemoryLow.New(findings.Subject(node), free.Memory>>20))
 	}
-	if free.DiskShare < lowDiskShare && free.Disk < lowDisk && free.Disk >= leastFree {
-		out = append(out, api.Warning{Code: "disk_low", What: fmt.Sprintf("the disk of %s has only %d MiB left", node, free.Disk>>20),
-			Remedy: "make room there; logs, releases and left/ in the data folder grow"})
+	if free.DiskShare < lowDiskShare && free.Disk >= leastFree {
+		out = append(out, findings.DiskLow.New(findings.Subject(node), free.Disk>>20))
 	}
 	return out
 }
@@ -116,6 +88,32 @@ func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api
 	for _, app := range apps {
 		if app.Requests != nil && !app.Stopped {
 			out = append(out, monitor.FindProblems(all, app, time.Now())...)
+		}
+	}
+	return out
+}
+
+// rebootTime is how long a server that was stopped in order may stay away without an alarm.
+const rebootTime = 10 * time.Minute
+
+// hasAnnouncedStop asks all reports, because only a few servers keep all events.
+func hasAnnouncedStop(node string, all map[string]api.LocalStatus) bool {
+	for _, l := range all {
+		if slices.Contains(l.Stopped, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// findExpiringOperators warns in the last quarter of a certificate's life: at least an hour, and at most two weeks, before its end.
+func findExpiringOperators(operators map[string]spec.Operator, now time.Time) (out []api.Warning) {
+	const hour, day = 3600, 24 * 3600
+	for _, name := range slices.Sorted(maps.Keys(operators)) {
+		o := operators[name]
+		notice := min(max((o.Expires-o.Created)/4, hour), 14*day)
+		if left := o.Expires - now.Unix(); left <= notice && left > -notice { // its end must not read as "resolved"
+			out = append(out, findings.OperatorExpiring.New(findings.Subject(name), time.Unix(o.Expires, 0).UTC().Format("2006-01-02 15:04 UTC")))
 		}
 	}
 	return out

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -23,13 +24,14 @@ type Insights struct {
 	Monitor *monitor.Monitor // this and Watcher are set by New
 	Watcher *notify.Watcher
 	exits   Exits
+	folder  string
 	cluster *cluster.View
 	keys    *join.Keyring
 }
 
 // NewInsights reads the events of a file.
 func NewInsights(file string, view *cluster.View, keys *join.Keyring, log hclog.Logger) *Insights {
-	return &Insights{Events: events.NewRecorder(file, view, log.Named("events")), cluster: view, keys: keys}
+	return &Insights{Events: events.NewRecorder(file, view, log.Named("events")), cluster: view, keys: keys, folder: filepath.Dir(file)}
 }
 
 // AddExit takes the end of a worker. It does not block.
@@ -53,7 +55,7 @@ func (i *Insights) AddStandby(w supervisor.Worker, reason string) {
 
 func (i *Insights) connect(b base, all *overview) {
 	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.o.Sampler, Cores: b.o.Cores,
-		Changed: i.Events.Alert})
+		Folder: i.folder, Changed: i.Events.Alert})
 	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared, AppSecrets: b.keys.Secrets,
 		Look: func(ctx context.Context) api.Status { return all.seen(all.gather(ctx, api.Scope{})) }})
 }
@@ -66,7 +68,9 @@ func (i *Insights) run(ctx context.Context) {
 	parts.Wait()
 }
 
-func (i *Insights) routes() []api.Route { return slices.Concat(i.Events.Routes(), i.Monitor.Routes()) }
+func (i *Insights) routes() []api.Route {
+	return append(slices.Concat(i.Events.Routes(), i.Monitor.Routes()), api.OpTestNotify.By(i.Watcher.SendTest))
+}
 
 // PeerRoutes are the operations of these parts for other servers.
 func (i *Insights) PeerRoutes() []api.Route {

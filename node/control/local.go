@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -77,7 +76,7 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Member.Free = measureFree(c.o.Folder.Dir)
 		out.Warnings = c.warnings(out, scope)
 		out.Traffic, out.FirstSeen = c.o.Insights.Monitor.Traffic(scope), c.o.Insights.Watcher.FirstSeen()
-		out.Usage = c.o.Insights.Monitor.Usage()
+		out.Usage, out.Stopped = c.o.Insights.Monitor.Usage(), c.o.Insights.Events.ListStopped()
 	}
 	return out
 }
@@ -141,7 +140,9 @@ func (c *local) progress(app spec.App, slots []supervisor.Status) api.NodeProgre
 		p.State, p.Error = api.StateFailed, app.Step.Why
 	}
 	for _, s := range slots {
-		p.Standby = cmp.Or(p.Standby, s.Busy.Standby)
+		if p.Standby == "" && s.Busy.Standby != "" {
+			p.SetStandby(s.Busy.Standby, s.Busy.Cause)
+		}
 	}
 	if why := c.onTrial(app, slots); why != "" {
 		p.State, p.Error = api.StateFailed, why

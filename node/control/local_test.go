@@ -48,7 +48,7 @@ func TestCheckWarning(t *testing.T) {
 		{}:                                     "",
 		{Ill: "500", AllFail: true}:            "web: no worker is healthy, so all keep serving: 500",
 		{Ill: "500"}:                           "web/3 on a gets no connections: 500",
-		{Doubt: supervisor.LoginRefusedPrefix}: "web on a will get no connections after its next restart",
+		{Doubt: "the check can no longer log in: "}: "web on a will get no connections after its next restart",
 		{Doubt: "slow"}:                        "web on a keeps its connections",
 	} {
 		got, failing := checkWarning(supervisor.Status{App: "web", Slot: 3, Busy: busy}, "a")

@@ -12,7 +12,8 @@ import (
 
 // localLogs reads the output of this node's own workers. Where it is followed, a KindNow stands between the past and what comes.
 func (c *output) localLogs(ctx context.Context, q api.LogQuery, emit func(api.LogLine) error) error {
-	want := prints.Query{Apps: q.Apps, Worker: q.Worker, Stream: q.Stream, Lines: q.Lines, Since: q.Since, Follow: q.Follow}
+	want := prints.Query{Apps: q.Apps, Worker: q.Worker, Stream: q.Stream, Lines: q.Lines, Since: q.Since, Follow: q.Follow,
+		Until: q.Until, Around: q.Around}
 	if q.Grep != "" {
 		re, err := regexp.Compile(q.Grep)
 		if err != nil {

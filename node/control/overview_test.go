@@ -3,6 +3,8 @@ package control
 import (
 	"testing"
 
+	"meshnode/node/api/findings"
+
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/store/fsm"
@@ -140,7 +142,7 @@ func TestPlaceWarnings(t *testing.T) {
 		a := member("a", mesh.Failed)
 		a.Zone = "eu"
 		f.setOthers(a)
-		equal(t, "warnings", summaries(once(f.all.placeWarnings(f.cluster.State()))), []string{
+		equal(t, "warnings", summaries(findings.Merge(f.all.placeWarnings(f.cluster.State()))), []string{
 			"pinned_away: db does not run on a, which is away, and is pinned there",
 			"unplaced: db: 2 of 3 workers have a server; none that is up and free to take the rest fits (all are started with -no-workers)",
 			"unplaced: edge runs nowhere: no server that is up fits the zone eu"})

@@ -3,10 +3,11 @@ package control
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
 	"meshnode/node/cluster"
@@ -20,25 +21,17 @@ func (c *overview) placeWarnings(state *spec.Cluster) []api.Warning {
 	var out []api.Warning
 	for name, app := range state.Apps.All() {
 		if !app.Stopped && c.lacksFittingServer(app) {
-			out = append(out, api.Warning{Code: "unplaced", App: name,
-				What:   fmt.Sprintf("%s runs nowhere: no server that is up fits %s", name, ruleText(app.Placement)),
-				Remedy: "it starts as soon as there is one; see: meshnode members"})
+			out = append(out, findings.Unplaced.New(findings.App(name), ruleText(app.Placement)))
 		}
 		if app.Stopped || app.Placement.Total == 0 {
 			continue
 		}
 		if !placedAll(app) {
-			out = append(out, api.Warning{Code: "unplaced", App: name,
-				What: fmt.Sprintf("%s: %d of %d workers have a server; none that is up and free to take the rest fits %s",
-					name, placed(app), app.Placement.Total, ruleText(app.Placement)),
-				Remedy: "they start as soon as there is one; see: meshnode members"})
+			out = append(out, findings.PartlyPlaced.New(findings.App(name), placed(app), app.Placement.Total, ruleText(app.Placement)))
 		}
 		for _, node := range slices.Sorted(maps.Keys(app.Placed)) {
 			if m, known := c.cluster.Members()[node]; app.Placement.Pinned && (!known || !m.Status.Up() || m.IsTemporary()) {
-				out = append(out, api.Warning{Code: "pinned_away", App: name,
-					What: fmt.Sprintf("%s does not run on %s, which is away, and is pinned there", name, node),
-					Remedy: "start that server again; if its data is lost or elsewhere, name another one: meshnode change " +
-						api.Word(name) + " -only " + api.Word(name) + " -on-node NAME"})
+				out = append(out, findings.PinnedAway.New(findings.App(name, node)))
 			}
 		}
 	}

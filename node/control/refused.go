@@ -1,10 +1,11 @@
 package control
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"golang.org/x/sys/unix"
 
@@ -49,24 +50,17 @@ func (c *local) refusedWarnings(l api.LocalStatus, scope api.Scope) []api.Warnin
 		if !takenBack(app) || app.Stopped || !known {
 			continue
 		}
-		word := api.Word(name)
 		if p := l.Progress[name]; outlived(app, p) {
-			out = append(out, api.Warning{Code: "refused_release_serves", App: name,
-				What: fmt.Sprintf("%s on %s: release %d, which was refused, still serves there, because release %d does not start "+
-					"again: %s",
-					name, c.cluster.Node, p.Release, app.Release, p.Error),
-				Remedy: "it is tried again until it does; see: meshnode logs " + word})
+			out = append(out, findings.RefusedReleaseServes.New(findings.App(name, c.cluster.Node), p.Release, app.Release, p.Error))
 		}
 		if !app.Bundle.IsZero() || c.o.Workers.Given(app) == 0 || !refused.App.SameProcess(app) && !rewritten(app) {
 			continue
 		}
-		then := "; a worker that is started again runs those"
+		kind := findings.RefusedFilesWait
 		if startedAfter(l.Workers, app, refused.App.Since) {
-			then = fmt.Sprintf(", and run: workers of release %d were started since, with those", app.Release)
+			kind = findings.RefusedFilesRun
 		}
-		out = append(out, api.Warning{Code: "refused_files", App: name,
-			What:   fmt.Sprintf("%s: the files of release %d, which was refused, lie on the disk%s", name, app.Newest, then),
-			Remedy: "put the former files back, or mend them, then: meshnode reload " + word})
+		out = append(out, kind.New(findings.App(name), app.Newest, app.Release))
 	}
 	return out
 }

@@ -35,7 +35,7 @@ func TestReplacedPrimaryWithoutASuccessorIsOneFinding(t *testing.T) {
 	}
 	db := spec.App{Name: "db"}
 	db.Service.Serves = "mariadb-primary"
-	got := standbyWarnings(map[string]api.LocalStatus{"a": standby(api.ConflictPrefix + "clients were given to b"),
+	got := standbyWarnings(map[string]api.LocalStatus{"a": standby("two primaries: " + "clients were given to b"),
 		"b": standby("it is read-only")}, spec.NewApps(map[string]spec.App{"db": db}))
 	if len(got) != 1 || got[0].Code != "no_instance_serves" || !strings.Contains(got[0].What, "a: clients were given to b") ||
 		!strings.Contains(got[0].Remedy, "meshnode reset db") {

@@ -21,7 +21,7 @@ func TestStandbyWarningQuotesAFewServersUntilOneServes(t *testing.T) {
 		[]string{"no_instance_serves: db: no instance accepts connections (h0: replica; h1: replica; h2: replica)"})
 	all["h0"] = api.LocalStatus{Workers: []api.WorkerStatus{{App: "db", Status: api.WorkerReady}}}
 	equal(t, "one serves", summaries(standbyWarnings(all, apps)), nil)
-	all["h1"].Progress["db"] = api.NodeProgress{Standby: api.ConflictPrefix + "h0 is newer"}
+	all["h1"].Progress["db"] = api.NodeProgress{Standby: "two primaries: " + "h0 is newer"}
 	equal(t, "two primaries", summaries(standbyWarnings(all, apps)),
 		[]string{"two_primaries: db has two primaries, and the one on h1 gets no connections: h0 is newer"})
 }

@@ -3,12 +3,12 @@ package control
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/mesh"
 	"meshnode/node/address"
@@ -38,9 +38,10 @@ func (c *overview) routes() []api.Route {
 
 // gather asks all living members at once for what they know of themselves. A member that does not answer in time is missing.
 func (c *overview) gather(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
+	out := make(map[string]api.LocalStatus)
+	defer c.o.Insights.Monitor.AddRoutes(ctx, out)
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	out := make(map[string]api.LocalStatus)
 	said := make(map[string]time.Time) // when they said it, by the clock of this server
 	for _, a := range cluster.Ask(ctx, c.cluster, c.cluster.Others(), func(context.Context) (api.LocalStatus, error) { return c.self.status(scope), nil },
 		func(ctx context.Context, peer *api.Client) (api.LocalStatus, error) {
@@ -89,7 +90,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 			s.Drained = state.IsDrained(name)
 		}
 		s.Node, s.Addr, s.Status, s.Role = name, m.Addr, string(m.Status), roles[m.ID]
-		s.Temporary = m.IsTemporary()
+		s.Temporary, s.Stopped = m.IsTemporary(), m.Status == mesh.Failed && hasAnnouncedStop(name, all)
 		s.Trusted = join.Trusted(state, m.ID, s.Trusted)
 		if s.Tags == nil {
 			s.Tags = map[string]string{}
@@ -134,32 +135,16 @@ func rolesOf(st store.Status) (roles map[string]string, leader string) {
 	return roles, leader
 }
 
-// once leaves out what several servers say in the same words.
-func once(all []api.Warning) []api.Warning {
-	slices.SortStableFunc(all, func(a, b api.Warning) int { return cmp.Compare(a.What, b.What) })
-	return slices.CompactFunc(all, func(a, b api.Warning) bool { return a.What == b.What })
-}
-
 // failedApps says which apps fail, once for all servers where they fail in the same way.
-func failedApps(all map[string]api.LocalStatus, c *spec.Cluster) []api.Warning {
-	type failure struct{ app, why string }
-	where := make(map[failure][]string)
-	for _, node := range slices.Sorted(maps.Keys(all)) {
-		for app, p := range all[node].Progress {
+func failedApps(all map[string]api.LocalStatus, c *spec.Cluster) (out []api.Warning) {
+	for node, l := range all {
+		for app, p := range l.Progress {
 			if p.Error != "" && !outlived(c.Apps.Named(app), p) {
-				f := failure{app, p.Error}
-				where[f] = append(where[f], node)
+				out = append(out, findings.AppFailed.New(findings.App(app, node), p.Error))
 			}
 		}
 	}
-	var out []api.Warning
-	for f, nodes := range where {
-		out = append(out, api.Warning{Code: "app_failed", App: f.app,
-			What:   fmt.Sprintf("%s on %s: %s", f.app, strings.Join(nodes, ", "), f.why),
-			Remedy: fmt.Sprintf("see: meshnode logs %s; mend it, then: meshnode reload %s", api.Word(f.app), api.Word(f.app))})
-	}
-	slices.SortFunc(out, func(a, b api.Warning) int { return cmp.Compare(a.What, b.What) })
-	return out
+	return findings.Merge(out)
 }
 
 func workersByApp(all map[string]api.LocalStatus) map[string][]api.WorkerStatus {
@@ -197,43 +182,44 @@ func (c *overview) appStatus(name string, all map[string]api.LocalStatus, worker
 func (c *overview) clusterWarnings(s api.Status, all map[string]api.LocalStatus) []api.Warning {
 	var out []api.Warning
 	if s.Cluster == "" {
-		return []api.Warning{{Code: "no_cluster", What: "this server is not part of a cluster yet",
-			Remedy: "see the node's own output for what it waits for"}}
+		return []api.Warning{findings.NoCluster.New(findings.About{})}
 	}
 	if !s.Quorum {
 		e := c.cluster.NoQuorum()
-		out = append(out, api.Warning{Code: "no_majority", What: e.Message, Remedy: e.Remedy})
+		out = append(out, findings.NoMajority.New(findings.About{}, e.Message, e.Remedy))
 	} else {
 		out = append(out, turnoutOf(c.cluster.PermanentServers(), c.cluster.Members()).warnings()...)
 	}
 	for _, m := range s.Members {
 		_, answers := all[m.Node]
-		if w, ok := memberWarning(m, answers, s.Quorum, c.cluster.GaveUp(c.cluster.Members()[m.Node].ID)); ok {
+		member := c.cluster.Members()[m.Node]
+		if gaveUp := c.cluster.GaveUp(member.ID); m.Stopped && !gaveUp && time.Since(member.Since) < rebootTime {
+			out = append(out, findings.ServerStopped.New(findings.Subject(m.Node), m.Addr, rebootTime.Minutes()))
+		} else if w, ok := memberWarning(m, answers, s.Quorum, gaveUp); ok {
 			out = append(out, w)
 		}
 	}
-	return append(out, c.unheardWarnings(s.Quorum)...)
+	return slices.Concat(out, c.unheardWarnings(s.Quorum), findExpiringOperators(c.cluster.State().Operators, time.Now()))
 }
 
 // memberWarning says what is wrong with a server as the others see it; ok is false where nothing is.
 func memberWarning(m api.MemberStatus, answers, quorum, gaveUp bool) (w api.Warning, ok bool) {
 	switch status := mesh.Status(m.Status); {
 	case status.Up() && !answers:
-		return api.Warning{Code: "server_silent", Subject: m.Node,
-			What:   m.Node + " does not answer: its workers and warnings are missing here",
-			Remedy: "it may have too much to do, or hang; ask again, or look there with: meshnode status"}, true
+		return findings.ServerSilent.New(findings.Subject(m.Node)), true
 	case status != mesh.Failed || m.Temporary:
 		return w, false
 	case gaveUp:
-		return api.Warning{Code: "server_given_up", Subject: m.Node, What: fmt.Sprintf("%s (%s) was given up", m.Node, m.Addr),
-			Remedy: "empty its data folder before it is started again, or forget it: meshnode force-leave " + api.Word(m.Node)}, true
+		return findings.ServerGivenUp.New(findings.Subject(m.Node), m.Addr), true
 	}
-	w = api.Warning{Code: api.FindingServer, Subject: m.Node, What: fmt.Sprintf("%s (%s) has failed", m.Node, m.Addr),
-		Remedy: "start it again; its place and its configuration are kept"}
+	kind, advice := findings.ServerFailed, ""
+	if m.Stopped {
+		kind = findings.ServerStaysAway
+	}
 	if quorum { // else that is refused, as every change
-		w.Remedy += ". If it is gone for good: meshnode force-leave " + api.Word(m.Node)
+		advice = ". If it is gone for good: meshnode force-leave " + api.Word(m.Node)
 	}
-	return w, true
+	return kind.New(findings.Subject(m.Node), m.Addr, advice), true
 }
 
 // workers are those of an app on every node, or of all apps.

@@ -1,9 +1,10 @@
 package control
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/mesh"
 	"meshnode/node/api"
@@ -55,17 +56,11 @@ func (t turnout) warnings() []api.Warning {
 	if len(t.voting) > 1 {
 		who = "one more of " + strings.Join(t.voting, ", ")
 	}
-	w := api.Warning{Code: "majority_at_risk",
-		What: fmt.Sprintf("if %s is lost, nothing can be changed until it is back; traffic goes on, but apps with total: 1 may stop. "+
-			"A clean shutdown has the same effect", who)}
-	switch {
-	case all < 3:
-		w.Remedy = "add a third server; a small one that takes no workers is enough: meshnode -no-workers -join ..."
-	case len(t.down) > 0:
-		w.Remedy = fmt.Sprintf("start %s again, or add another server; remove one that is gone for good with: meshnode force-leave",
-			strings.Join(t.down, ", "))
-	default:
-		w.Remedy = "wait a moment: the other servers get votes as soon as they have the configuration"
+	kind := findings.MajorityAtRisk
+	if all < 3 {
+		kind = findings.TooFewServers
+	} else if len(t.down) > 0 {
+		kind = findings.TooFewServersUp
 	}
-	return []api.Warning{w}
+	return []api.Warning{kind.New(findings.About{}, who, strings.Join(t.down, ", "))}
 }

@@ -2,12 +2,13 @@ package control
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"golang.org/x/sys/unix"
 
@@ -22,16 +23,15 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 	var out []api.Warning
 	for _, x := range l.Listeners {
 		if x.State == api.ListenerFailed {
-			remedy := "stop what holds it, or give the app another port"
-			if strings.Contains(x.Error, "may not") {
-				remedy = "run meshnode as root, or give its binary the right: setcap cap_net_bind_service=+ep"
+			kind := findings.PortTaken
+			if x.Denied {
+				kind = findings.PortForbidden
 			}
-			out = append(out, api.Warning{Code: "port_closed", App: x.App,
-				What: fmt.Sprintf("%s: %s is not open on %s: %s", x.App, x.Addr, x.Node, x.Error), Remedy: remedy})
+			out = append(out, kind.New(findings.App(x.App, x.Node), x.Addr, x.Error))
 		}
 	}
 	for _, s := range dataplane.Slots(c.sup, scope) {
-		if w, failing := checkWarning(s, c.cluster.Node); failing && !slices.Contains(out, w) {
+		if w, failing := checkWarning(s, c.cluster.Node); failing {
 			out = append(out, w)
 		}
 	}
@@ -49,8 +49,7 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 	out = append(out, c.drainWarnings()...)
 	out = append(out, resourceWarnings(c.cluster.Node, l.Member.Free)...)
 	out = append(out, c.o.Insights.Watcher.Warnings()...)
-	slices.SortFunc(out, func(a, b api.Warning) int { return strings.Compare(a.What, b.What) })
-	return out
+	return findings.Merge(out)
 }
 
 // configurationWarnings are about the disk of the configuration, and how this node follows it.
@@ -61,22 +60,17 @@ func (c *local) configurationWarnings() []api.Warning {
 	}
 	st := c.cluster.Store.Status()
 	if st.SlowDisk > 0 {
-		out = append(out, api.Warning{Code: "disk_slow", What: fmt.Sprintf("the disk of %s is slow: a change of the configuration "+
-			"took %s to write", c.cluster.Node, st.SlowDisk.Round(100*time.Millisecond)),
-			Remedy: "see what else writes there, or move -data-dir; until then another server leads"})
+		out = append(out, findings.DiskSlow.New(findings.Subject(c.cluster.Node), st.SlowDisk.Round(100*time.Millisecond)))
 	}
 	if f := st.DiskFault; f != nil {
-		out = append(out, api.Warning{Code: "disk_failing",
-			What:   fmt.Sprintf("the disk of %s fails, and it takes no part in changes of the configuration: %v", c.cluster.Node, f),
-			Remedy: "see the kernel's messages (dmesg) and replace the disk; traffic goes on, and once the disk works again so does all else"})
+		out = append(out, findings.DiskFailing.New(findings.Subject(c.cluster.Node), f))
 	}
 	if f := st.Fault; f != nil {
-		remedy := "use the same version of meshnode on all servers"
+		kind := findings.ConfigurationBehind
 		if errors.Is(f, fsm.ErrCorrupt) {
-			remedy = "see the kernel's messages (dmesg) and mend the disk, then start this server again; traffic goes on until then"
+			kind = findings.ConfigurationCorrupt
 		}
-		out = append(out, api.Warning{Code: "configuration_behind",
-			What: fmt.Sprintf("%s does not follow the configuration: %v", c.cluster.Node, f), Remedy: remedy})
+		out = append(out, kind.New(findings.Subject(c.cluster.Node), f))
 	}
 	return out
 }
@@ -90,9 +84,7 @@ func FullDisk(node, dir string) (api.Warning, bool) {
 	if err := unix.Statfs(dir, &s); err != nil || s.Bavail*uint64(s.Bsize) >= leastFree {
 		return api.Warning{}, false
 	}
-	return api.Warning{Code: "disk_full",
-		What:   fmt.Sprintf("the disk of %s is full: %d KB are left for %s", node, s.Bavail*uint64(s.Bsize)>>10, dir),
-		Remedy: "make room there; it goes on by itself"}, true
+	return findings.DiskFull.New(findings.Subject(node), s.Bavail*uint64(s.Bsize)>>10, dir), true
 }
 
 // leaseWarnings say what is to run here once in the cluster, and may not: it could run elsewhere.
@@ -100,9 +92,7 @@ func (c *local) leaseWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
 	for name, app := range scope.In(c.cluster.State()) {
 		if !app.Stopped && c.o.Workers.Given(app) > c.o.Workers.Wanted(app) {
-			out = append(out, api.Warning{Code: "no_lease", App: name, What: fmt.Sprintf("%s does not run on %s: no majority of the "+
-				"servers confirms that it runs nowhere else", name, c.cluster.Node),
-				Remedy: "it starts by itself as soon as one does"})
+			out = append(out, findings.NoLease.New(findings.App(name, c.cluster.Node)))
 		}
 	}
 	return out
@@ -112,13 +102,11 @@ func (c *local) leaseWarnings(scope api.Scope) []api.Warning {
 func (c *local) outputWarnings() []api.Warning {
 	var out []api.Warning
 	for _, x := range c.sup.Logs().Troubles() {
-		remedy := "make room there; it goes on by itself, and what is missing is told of in the log"
+		kind := findings.LogsLost
 		if errors.Is(x.Err, fs.ErrPermission) {
-			remedy = "let the app's user write there, or name another file; meshnode logs has the lines all the same"
+			kind = findings.LogsForbidden
 		}
-		out = append(out, api.Warning{Code: "logs_lost", App: x.App, What: fmt.Sprintf("the output of %s on %s is not stored (%d "+
-			"lines so far): %s: %v", x.App, c.cluster.Node, x.Lost, x.Path, x.Err),
-			Remedy: remedy})
+		out = append(out, kind.New(findings.App(x.App, c.cluster.Node), x.Lost, x.Path, x.Err))
 	}
 	return out
 }
@@ -128,9 +116,7 @@ func (c *local) secretWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
 	for name, app := range scope.In(c.cluster.State()) {
 		if _, err := c.keys.Secrets(app); err != nil {
-			out = append(out, api.Warning{Code: "secret_unreadable", App: name,
-				What:   fmt.Sprintf("%s: no worker can be started on %s: %v", name, c.cluster.Node, err),
-				Remedy: "give the value again: meshnode start or apply; the servers must have one cluster key"})
+			out = append(out, findings.SecretUnreadable.New(findings.App(name, c.cluster.Node), err))
 		}
 	}
 	return out
@@ -156,18 +142,11 @@ func uncaughtWarning(app, node string, u supervisor.Uncaught) api.Warning {
 	if len(addrs) > 0 {
 		port = addrs[0][strings.LastIndexByte(addrs[0], ':')+1:]
 	}
-	w := api.Warning{Code: "port_bypassed", App: app,
-		What: fmt.Sprintf("%s listens on %s by itself on %s, past meshnode", app, where, node)}
-	switch {
-	case u.Alone:
-		w.What += ", and ignores PORT: only one worker of it can run there"
-		w.Remedy = fmt.Sprintf("have it listen on the port in PORT, and say so: mode: port, port: %s", port)
-	case u.Seen:
-		w.What += ": its connections are not balanced, and a second worker may find the port taken"
-		w.Remedy = fmt.Sprintf("if clients connect to it, have it listen on the port in PORT, and say so: mode: port, port: %s", port)
-	default:
-		w.What += ": it runs in mode port there, and sees clients as 127.0.0.1"
-		w.Remedy = fmt.Sprintf("say so: mode: port, port: %s; or keep NODE_OPTIONS for its Node.js, and stop and start it", port)
+	kind := findings.PortRelayed
+	if u.Alone {
+		kind = findings.PortIgnored
+	} else if u.Seen {
+		kind = findings.PortNotBalanced
 	}
-	return w
+	return kind.New(findings.App(app, node), where, port)
 }

@@ -2,10 +2,11 @@ package dataplane
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/balancer"
 	"meshnode/node/api"
@@ -63,9 +64,8 @@ func (p *Plane) noteLoop(w supervisor.Worker, active, idle time.Duration) {
 func (p *Plane) ejectionWarnings(now time.Time) []api.Warning {
 	var out []api.Warning
 	for _, e := range p.Balancer.Ejected(now) {
-		out = append(out, api.Warning{Code: "peer_ejected", What: fmt.Sprintf("%s sends no connections to %s, which did not answer "+
-			"(%d in a row): one tries it again in %v", p.cluster.Node, e.Peer, e.Failures,
-			e.Until.Sub(now).Round(100*time.Millisecond)), Remedy: "if it lasts, look at " + e.Peer + " and the network between the two"})
+		out = append(out, findings.PeerEjected.New(findings.Subject(p.cluster.Node), e.Peer, e.Failures,
+			e.Until.Sub(now).Round(100*time.Millisecond)))
 	}
 	return out
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/proxy/web"
@@ -46,10 +48,8 @@ func (p *Plane) hungWarnings() []api.Warning {
 		if h.For < hungSpoken.Seconds() {
 			continue
 		}
-		remedy := "connections go to others, where there are any; if it does not go on by itself, see: meshnode logs " + api.Word(h.App)
-		out = append(out, api.Warning{Code: api.FindingWorkerHung, App: h.App,
-			What: fmt.Sprintf("%s/%s on %s hangs for %s: %s", h.App, h.Worker, p.cluster.Node,
-				time.Duration(h.For*float64(time.Second)).Round(time.Second), h.Reason), Remedy: remedy})
+		out = append(out, findings.WorkerHung.New(findings.App(h.App, p.cluster.Node), h.Worker,
+			time.Duration(h.For*float64(time.Second)).Round(time.Second), h.Reason))
 	}
 	return out
 }
@@ -126,12 +126,11 @@ func (q ways) speaksTLS(to web.At) bool {
 func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
 	c := q.cluster.State()
 	var out []api.Warning
-	warn := func(worker, what, remedy string) {
+	warn := func(worker string, kind findings.Kind) {
 		w, ok := q.routes.taking(worker)
 		if site := c.Apps.Named(w.App).Web; ok && len(site.Hosts)+len(site.Paths) > 0 {
 			slot, _, _ := strings.Cut(worker, "#")
-			out = append(out, api.Warning{Code: "worker_unreachable", App: w.App,
-				What: fmt.Sprintf("clients of the site do not reach %s on %s: %s", slot, q.cluster.Node, what), Remedy: remedy})
+			out = append(out, kind.New(findings.App(w.App, q.cluster.Node), slot))
 		}
 	}
 	for _, s := range Slots(q.plane.Supervisor, scope) {
@@ -140,7 +139,7 @@ func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
 		mute := ready && passes && !q.routes.listens(s.App, s.Worker)
 		q.routes.mu.Unlock()
 		if mute && now.Sub(s.StartedAt) > muteSpoken {
-			warn(s.Worker, "it listens on no port (but perhaps on a Unix socket, or on any free port)", "have the program listen on a fixed port, such as that in its variable PORT")
+			warn(s.Worker, findings.WorkerWithoutPort)
 		}
 	}
 	g := &q.sites.greeted
@@ -153,7 +152,7 @@ func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
 	}
 	g.mu.Unlock()
 	for _, id := range speak {
-		warn(id, "it speaks TLS itself", "have the program speak plain HTTP, as behind any proxy; or hand it its clients' TLS: tls: passthrough")
+		warn(id, findings.WorkerSpeaksTLS)
 	}
 	slices.SortFunc(out, func(a, b api.Warning) int { return strings.Compare(a.What, b.What) })
 	return out

@@ -32,7 +32,8 @@ func (p *Plane) Listeners() []api.Listener {
 	}
 	out = append(out, p.datagramListeners()...)
 	for k, err := range p.routes.faults() {
-		out = append(out, api.Listener{App: k.app, Node: p.cluster.Node, Addr: addrOfKey(k.key), State: api.ListenerFailed, Error: p.why(k.key, err), Learned: learned(k.app, k.key)})
+		out = append(out, api.Listener{App: k.app, Node: p.cluster.Node, Addr: addrOfKey(k.key), State: api.ListenerFailed,
+			Error: p.why(k.key, err), Denied: errors.Is(err, syscall.EACCES), Learned: learned(k.app, k.key)})
 	}
 	slices.SortFunc(out, func(a, b api.Listener) int { return strings.Compare(a.App+a.Addr, b.App+b.Addr) })
 	return out

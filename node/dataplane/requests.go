@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/proxy"
@@ -273,19 +275,16 @@ func (q *requests) warnings() []api.Warning {
 
 // portWarning says why a port of all sites is not open.
 func portWarning(node string, p port) api.Warning {
-	w := api.Warning{Code: "port_closed", Sites: true,
-		What: fmt.Sprintf("%s does not serve any site at port %s: %v", node, p.number, p.fault)}
+	about := findings.About{Subject: node, Sites: true}
 	switch held, byApp := errors.AsType[portOfAppError](p.fault); {
 	case byApp:
-		w.Remedy = fmt.Sprintf("give %s another port, or hosts if it has none; or move the sites: meshnode set %s=8080", held.app, p.setting)
+		return findings.SitePortOfApp.New(about, p.number, p.fault, held.app, p.setting)
 	case errors.Is(p.fault, unix.EACCES):
-		w.Remedy = "let the node open it: have systemd run it (meshnode startup), or give its program the right (setcap cap_net_bind_service=+ep " + program() + "), or: sysctl net.ipv4.ip_unprivileged_port_start=80"
+		return findings.SitePortForbidden.New(about, p.number, p.fault, program())
 	case errors.Is(p.fault, unix.EADDRINUSE):
-		w.Remedy = fmt.Sprintf("end the program that listens there (ss -ltnp sport = :%s), or have the sites on another port, as in: meshnode set %s=8080", p.number, p.setting)
-	default:
-		w.Remedy = "have the sites on another port, as in: meshnode set " + p.setting + "=8080"
+		return findings.SitePortTaken.New(about, p.number, p.fault, p.setting)
 	}
-	return w
+	return findings.SitePortClosed.New(about, p.number, p.fault, p.setting)
 }
 
 // program is the file that this process runs.

@@ -5,6 +5,8 @@ import (
 	"os"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/proxy"
@@ -12,9 +14,6 @@ import (
 	"meshnode/node/telemetry"
 	"meshnode/store/spec"
 )
-
-// moreDescriptors is what to do about too few.
-const moreDescriptors = "raise its limit and start it again: LimitNOFILE= in its systemd unit (systemctl edit meshnode), elsewhere ulimit -n; or add a server"
 
 // descriptors are how many this process may have open, and how many it has (count).
 func descriptors() (limit, open uint64) {
@@ -34,19 +33,14 @@ const fewDescriptors = 8192
 // FewDescriptors warns where this process may have so few descriptors, or has so few left, that connections will be refused. node is its server.
 func FewDescriptors(node string) (api.Warning, bool) {
 	limit, open := descriptors()
-	w := api.Warning{Code: "few_descriptors", Remedy: moreDescriptors}
 	switch {
 	case limit == 0: // the kernel does not say
-		return w, false
 	case open > limit-limit/8:
-		w.Code = "descriptors"
-		w.What = fmt.Sprintf("%s has %d files open, and may have %d: connections are about to be refused", node, open, limit)
+		return findings.DescriptorsLow.New(findings.Subject(node), open, limit), true
 	case limit < fewDescriptors:
-		w.What = fmt.Sprintf("meshnode may have only %d files open on %s: no more than %d connections can cross it", limit, node, proxy.Relayed(limit))
-	default:
-		return w, false
+		return findings.FewDescriptors.New(findings.Subject(node), limit, proxy.Relayed(limit)), true
 	}
-	return w, true
+	return api.Warning{}, false
 }
 
 // shortageWarnings tell of what connections had to do without in the last minute.
@@ -58,23 +52,18 @@ func (p *Plane) shortageWarnings() []api.Warning {
 	s.Times, s.Last = s.Times+turned, laterOf(s.Last, last)
 	if s.Times > 0 {
 		limit, open := descriptors()
-		what := fmt.Sprintf("%s is short of descriptors: %d connections were refused or had to wait, the last %s ago; its limit is %d", p.cluster.Node, s.Times, ago(s.Last), limit)
+		what := fmt.Sprint(limit)
 		if open > 0 {
 			what += fmt.Sprintf(", %d are open", open)
 		}
-		out = append(out, api.Warning{Code: "descriptors", What: what, Remedy: moreDescriptors})
+		out = append(out, findings.DescriptorsShort.New(findings.Subject(p.cluster.Node), s.Times, ago(s.Last), what))
 	}
 	if s := p.Proxy.Shortage(proxy.Relays); s.Times > 0 {
 		limit, _ := descriptors()
-		out = append(out, api.Warning{Code: "descriptors", What: fmt.Sprintf("%s passes on as many connections as its limit of %d "+
-			"descriptors allows: %d were refused, the last %s ago", p.cluster.Node, limit, s.Times, ago(s.Last)),
-			Remedy: moreDescriptors})
+		out = append(out, findings.RelaysShort.New(findings.Subject(p.cluster.Node), limit, s.Times, ago(s.Last)))
 	}
 	if s := p.Proxy.Shortage(proxy.Ports); s.Times > 0 {
-		out = append(out, api.Warning{Code: "descriptors", What: fmt.Sprintf("%s has no ports left to dial other servers or workers "+
-			"from: %d connections were refused, had to wait or were served elsewhere, the last %s ago", p.cluster.Node, s.Times,
-			ago(s.Last)),
-			Remedy: "widen the range: sysctl net.ipv4.ip_local_port_range; have ports used again sooner: sysctl net.ipv4.tcp_tw_reuse=1; or let this server have workers of its own"})
+		out = append(out, findings.PortsShort.New(findings.Subject(p.cluster.Node), s.Times, ago(s.Last)))
 	}
 	return out
 }
@@ -109,12 +98,8 @@ func (p *Plane) crowdWarnings(now time.Time) []api.Warning {
 			continue
 		}
 		if w := picker.Waits(); w.Lately > 0 && now.Sub(w.Last) < time.Minute {
-			word := api.Word(app)
-			out = append(out, api.Warning{Code: api.FindingOverloaded, Requests: uint64(w.Lately), App: app,
-				What: fmt.Sprintf("%s on %s has turned away %d connections or requests lately: more come than its workers serve", app,
-					p.cluster.Node, w.Lately),
-				Remedy: fmt.Sprintf("start more workers (meshnode scale %s +1) or another server; see: meshnode explain %s", word, word) +
-					concurrencyAdvice(p.cluster.State().Apps.Named(app))})
+			about := findings.About{App: app, Nodes: []string{p.cluster.Node}, Requests: uint64(w.Lately)}
+			out = append(out, findings.Overloaded.New(about, concurrencyAdvice(p.cluster.State().Apps.Named(app))))
 		}
 	}
 	return out

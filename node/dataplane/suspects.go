@@ -1,9 +1,10 @@
 package dataplane
 
 import (
-	"fmt"
 	"strconv"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/balancer"
 	"meshnode/node/api"
@@ -35,14 +36,11 @@ func (p *Plane) suspectWarnings(now time.Time) []api.Warning {
 	var out []api.Warning
 	for app := range p.cluster.State().Apps.Names() {
 		for _, s := range p.listSuspects(app, now) {
-			name, word := app, api.Word(app)
+			name := app
 			if s.Worker != "" {
 				name += "/" + s.Worker
 			}
-			out = append(out, api.Warning{Code: api.FindingSuspect, App: app, Subject: s.Node,
-				What: fmt.Sprintf("%s on %s fails more requests than the other workers, and gets almost none until it recovers",
-					name, s.Node),
-				Remedy: fmt.Sprintf("see: meshnode logs %s; meshnode explain %s", word, word)})
+			out = append(out, findings.Suspect.New(findings.About{App: app, Subject: s.Node}, name))
 		}
 	}
 	return out

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/stats"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -22,14 +24,38 @@ type trials struct {
 
 // siteTrial is what the requests of a site read of its rollout.
 type siteTrial struct {
-	current atomic.Pointer[trial]
-	canary  atomic.Pointer[web.Canary]
+	current    atomic.Pointer[trial]
+	canary     atomic.Pointer[web.Canary]
+	mixedUntil atomic.Pointer[time.Time] // workers of a refused release may still serve
 }
 
 // trial is what was answered since a release came.
 type trial struct {
 	created, release uint64
 	answers          map[uint64]api.Answers // by release
+}
+
+func (q *requests) followRollout(c *spec.Cluster, app spec.App) {
+	if q.sites.trials.follow(c, app); app.Web.HTTP() {
+		q.plane.Counters.Of(app).Routes.FollowRelease(app.Release)
+	}
+}
+
+// findRelease returns a site's web.Edge.ReleaseOf. It looks a worker up only during a rollout and for a minute after its refusal.
+func (q *requests) findRelease(name string) func(target string) uint64 {
+	site := q.sites.trials.of(name)
+	return func(target string) uint64 {
+		if site.current.Load() == nil {
+			until := site.mixedUntil.Load()
+			if until == nil || time.Now().After(*until) && site.mixedUntil.CompareAndSwap(until, nil) {
+				return 0
+			}
+		}
+		if w, ok := q.routes.taking(target); ok {
+			return w.Release
+		}
+		return stats.UnknownRelease
+	}
 }
 
 // follow begins or ends the trial of a site.
@@ -42,6 +68,9 @@ func (t *trials) follow(c *spec.Cluster, app spec.App) {
 	}
 	site.canary.Store(canaryOf(c, app))
 	current := &site.current
+	if now := current.Load(); now != nil && now.release > app.Release {
+		site.mixedUntil.Store(new(time.Now().Add(time.Minute)))
+	}
 	switch now := current.Load(); {
 	case !app.Rollout.Open():
 		current.Store(nil)
@@ -115,6 +144,9 @@ func (p *Plane) Answers() map[string]map[uint64]api.Answers {
 	for name, site := range t.byApp {
 		if now := site.current.Load(); now != nil {
 			out[name] = maps.Clone(now.answers)
+			a := now.answers[now.release]
+			a.Routes = p.Counters.Of(p.cluster.State().Apps.Named(name)).Routes.ListComparisons(now.release)
+			out[name][now.release] = a
 		}
 	}
 	return out

@@ -19,8 +19,11 @@ const (
 )
 
 // Worse reports whether a release fails at clearly more requests than the one before: more than twice as often, and one in a hundred more.
-func Worse(now, before Answered) bool {
-	if now.Failed < fewest || !suspect(now, before) {
+func Worse(now, before Answered) bool { return now.Failed >= fewest && LooksWorse(now, before) }
+
+// LooksWorse is Worse with half as many failures, which is enough for a warning.
+func LooksWorse(now, before Answered) bool {
+	if now.Failed < fewest/2 || !suspect(now, before) {
 		return false
 	}
 	// The former release may have had so few requests that it missed its usual errors by chance. Three standard deviations rule that out.

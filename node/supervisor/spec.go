@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/store/spec"
+
 	"meshnode/node/host/cgroup"
 	"meshnode/node/host/procfs"
 	"meshnode/node/host/rights"
@@ -278,9 +280,10 @@ type Busy struct {
 	Known bool    // Known is unset for a worker that does not tell, and before its first word.
 	// Standby is why the serves check keeps connections from the ready worker; empty if it does not.
 	Standby string
-	Ill     string // Ill is why other workers get its connections though it runs; empty while it is well.
-	Doubt   string // Doubt is why its serves check has no answer, if it serves all the same.
-	AllFail bool   // AllFail is set if it gets connections because no worker of the app passes its checks.
+	Ill     string            // Ill is why other workers get its connections though it runs; empty while it is well.
+	Doubt   string            // Doubt is why its serves check has no answer, if it serves all the same.
+	Cause   spec.StandbyCause // Cause is that of Standby or Doubt.
+	AllFail bool              // AllFail is set if it gets connections because no worker of the app passes its checks.
 }
 
 // Trouble is what went wrong in a slot.

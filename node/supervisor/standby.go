@@ -59,9 +59,6 @@ func newChecks(spec Spec) *Checks {
 	return &Checks{Serves: serves.New(), up: make(chan struct{}), decided: make(chan struct{})}
 }
 
-// LoginRefusedPrefix begins the Doubt of a worker whose serves check could not log in again.
-const LoginRefusedPrefix = serves.LoginRefusedPrefix
-
 // IsLastResort reports whether the worker is to get connections only while no other one of the cluster passes its checks.
 func (w Worker) IsLastResort() bool {
 	return w.Checks != nil && (w.Checks.unhealthy.Load() || w.Checks.doubted.Load())

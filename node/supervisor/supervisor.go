@@ -244,8 +244,9 @@ func statusOf(all []*slot) []Status {
 		if reason := p.place.unfit.Load(); reason != nil {
 			busy.Ill = *reason
 		}
-		busy.Standby, _ = p.Monitor().Standby()
-		busy.Doubt, busy.AllFail = p.Monitor().Doubt(), p.IsLastResort() && !p.sup.o.others(p.Worker).Healthy
+		check := p.Monitor().State()
+		busy.Standby, busy.Doubt, busy.Cause = check.Standby, check.Doubt, check.Cause
+		busy.AllFail = p.IsLastResort() && !p.sup.o.others(p.Worker).Healthy
 		if p.Channel != nil {
 			busy.Share, busy.Known = p.Channel.Busy()
 		}

@@ -76,7 +76,7 @@ func minVersion(features []Feature, app *spec.App) int {
 
 // FindNewSetting returns a key of the settings that servers know only from version 13 of the frames on, or "".
 func FindNewSetting(settings map[string]string) string {
-	for _, key := range []string{spec.SettingIsolation, spec.SettingNodeMirror} {
+	for _, key := range []string{spec.SettingIsolation, spec.SettingNodeMirror, spec.SettingNotifyFormat} {
 		if _, has := settings[key]; has {
 			return key
 		}

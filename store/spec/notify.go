@@ -3,6 +3,8 @@ package spec
 import (
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 )
 
 // SettingNotify is the webhook for findings. It is none of Cluster.Settings, which older servers would refuse, but the secret NotifySecret.
@@ -23,4 +25,25 @@ func ValidateNotify(value string) error {
 			SettingNotify)
 	}
 	return nil
+}
+
+// SettingNotifyFormat is the form of the webhook's messages. Without it, the URL decides.
+const SettingNotifyFormat = "notify_format"
+
+// Values of SettingNotifyFormat.
+const (
+	FormatJSON       = "json"
+	FormatSlack      = "slack"
+	FormatDiscord    = "discord"
+	FormatTeams      = "teams"
+	FormatGoogleChat = "google-chat"
+	FormatNtfy       = "ntfy"
+)
+
+func normalNotifyFormat(value string) (string, error) {
+	formats := []string{FormatJSON, FormatSlack, FormatDiscord, FormatTeams, FormatGoogleChat, FormatNtfy}
+	if value = strings.ToLower(value); value != "" && !slices.Contains(formats, value) {
+		return "", fmt.Errorf("%s: %q is none of %s", SettingNotifyFormat, clip(value), strings.Join(formats, ", "))
+	}
+	return value, nil
 }

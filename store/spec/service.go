@@ -166,3 +166,17 @@ func (a App) validateConnect() error {
 	}
 	return nil
 }
+
+// StandbyCause is why the serves check of a service keeps connections from an instance, or is in doubt.
+type StandbyCause string
+
+// The causes. Servers send them to each other.
+const (
+	StandbyOther       StandbyCause = "other"
+	StandbyConflict    StandbyCause = "two_primaries"
+	StandbyCutOff      StandbyCause = "cut_off"
+	StandbyNoAnswer    StandbyCause = "no_answer"
+	StandbyNoCommand   StandbyCause = "no_command"
+	StandbyNoSentinels StandbyCause = "no_sentinels"
+	StandbyNoLogin     StandbyCause = "no_login"
+)

@@ -127,6 +127,8 @@ func NormalSetting(key, value string) (string, error) {
 		return normalNodeMirror(value)
 	case SettingIsolation:
 		return normalIsolation(value)
+	case SettingNotifyFormat:
+		return normalNotifyFormat(value)
 	case SettingAddress:
 		return normalFloatingAddresses(value)
 	case SettingTargetLoad:
@@ -229,7 +231,8 @@ func normalEAB(value string) (string, error) {
 // SettingKeys lists the keys of all settings, sorted.
 func SettingKeys() []string {
 	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward,
-		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingIsolation, SettingKeepAlive, SettingNodeMirror, SettingTargetLoad}
+		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingIsolation, SettingKeepAlive, SettingNodeMirror, SettingNotifyFormat,
+		SettingTargetLoad}
 }
 
 // Setting returns the value of a setting, its default where it is not set.

@@ -2,11 +2,9 @@ package web
 
 import (
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
-	"meshnode/balancer"
 	"meshnode/balancer/proxy/web/http1"
 )
 
@@ -17,6 +15,7 @@ type record struct {
 	given    time.Duration // when a worker or a peer was given the request for the last time,
 	answered time.Duration // and when the head of its answer had come; 0 = it has not
 	status   int
+	label    requestLabel
 	cause    string // see Cause; empty for a response of the app
 
 	stalled  bool // the client has held the response up
@@ -84,14 +83,7 @@ func (x *exchange) log() {
 	b = strconv.AppendInt(append(b, `,"received":`...), x.request.sent, 10)
 	b = strconv.AppendInt(append(b, `,"sent":`...), sent, 10)
 	if k.given > 0 {
-		node, worker := x.c.s.e.o.Node, ""
-		switch x.r.Target.Kind {
-		case balancer.KindPeer:
-			node = x.r.Target.ID
-		case balancer.KindWorker:
-			worker, _, _ = strings.Cut(x.r.Target.ID, "#")
-			worker = worker[strings.LastIndexByte(worker, '/')+1:]
-		}
+		node, worker := x.nameTarget()
 		b = quote(append(b, `,"node":`...), []byte(node))
 		if worker != "" {
 			b = quote(append(b, `,"worker":`...), []byte(worker))

@@ -102,6 +102,7 @@ func (x *exchange) countExchange() {
 		return
 	}
 	k.counted = true
+	x.countRoute(&counter.Routes)
 	if x.up != nil && x.up.t.Kind == balancer.KindWorker {
 		counter.CountServed()
 	}

@@ -23,7 +23,9 @@ type Edge struct {
 	Stopped  bool              // Stopped: nobody is to be asked.
 	Clients  string            // Clients are the authorities (PEM) of which each client must have a certificate; empty = none must.
 	// Judge is told with which status a worker has answered, also where it did not. It is called by several goroutines at once; nil = nobody wants to know.
-	Judge      func(worker string, status int)
+	Judge func(worker string, status int)
+	// ReleaseOf returns stats.Request.Release for a target. It may be nil.
+	ReleaseOf  func(target string) uint64
 	Workers    Protocol // Workers is what the site's workers speak.
 	SendsProxy bool     // SendsProxy: the workers expect a PROXY protocol header.
 }

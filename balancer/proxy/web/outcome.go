@@ -36,6 +36,9 @@ func (x *exchange) judgeAnswer(up *upstream, a *http1.Answer) bool {
 	c := x.c
 	x.record.status = a.Status
 	x.judge() // a rollout has to see it
+	if counter := x.site.inner.counter; counter != nil {
+		x.countRoute(&counter.Routes)
+	}
 	x.record.status, x.record.given, x.hidden = 0, 0, x.r
 	up.x, x.up = nil, nil
 	up.sock.Close(false)

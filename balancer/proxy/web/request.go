@@ -42,6 +42,9 @@ func (x *exchange) describe(r *http1.Request, m *routing) {
 		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site), sources: m.sources}
 	if fromPeer {
 		x.about.queue = parseQueueNote(field(&r.Head, fieldQueue))
+		x.record.label.set(r, field(&r.Head, "x-request-id"))
+	} else {
+		x.record.label.set(r, m.id)
 	}
 	grpc := x.hasGRPCWorkers()
 	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE

@@ -48,7 +48,7 @@ func addressReport(ctx context.Context, client *api.Client) (string, error) {
 	for _, a := range status.Addresses {
 		b.WriteString(addressText(a) + "\n")
 		b.WriteString(remedied(slices.DeleteFunc(slices.Clone(status.Warnings), func(w api.Warning) bool {
-			return !strings.Contains(w.What, " "+a.Address+" ")
+			return w.Subject != a.Address
 		}), 0))
 	}
 	return b.String(), nil

@@ -26,7 +26,7 @@ func auditVerb() verb {
 			t, lines := declareTarget(fs), 50
 			var since sinceFlag
 			fs.Var(countFlag{&lines}, "n", "`n` how many of the newest (default 50)")
-			fs.Var(&since, "since", "`when` only what is newer: 10m, or 2026-01-31T12:00:00Z")
+			fs.Var(&since, "since", "`when` only what is newer: 10m, 7d, 03:00, yesterday, or a date")
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err

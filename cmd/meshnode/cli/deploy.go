@@ -141,6 +141,7 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			}})
 		if err == nil && !f.detach {
 			sayKeptAssets(ctx, c, client, p, apps)
+			warnOfFailedRequests(ctx, c, client, plan)
 			f.adviseDNS(ctx, c, client, plan)
 		}
 		return err

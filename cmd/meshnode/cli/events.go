@@ -32,7 +32,7 @@ func eventsVerb() verb {
 			t, lines := declareTarget(fs), -1
 			var since sinceFlag
 			fs.Var(countFlag{&lines}, "n", "`n` how many of the newest (default 50, or all with -since)")
-			fs.Var(&since, "since", "`when` only what is newer: 10m, or 2026-01-31T12:00:00Z")
+			fs.Var(&since, "since", "`when` only what is newer: 10m, 7d, 03:00, yesterday, or a date")
 			follow := fs.Bool("f", false, "go on with new events until Ctrl-C")
 			return func(ctx context.Context, c *console, in input) error {
 				q := api.EventQuery{Since: since.at, Lines: lines}

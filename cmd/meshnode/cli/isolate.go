@@ -55,6 +55,7 @@ func isolateVerb() verb {
 			"To convert a cluster, upgrade all servers, and give jobs that run meshnode's commands the",
 			"key manages_cluster. Run meshnode set isolation=on. Then run this as root on one server",
 			"after the other. It restarts the service, and returns when the apps serve again.",
+			"If the others reach a database through this server, drain them meanwhile.",
 			"A server that meshnode server has set up needs none of this.",
 		},
 		examples: []string{"meshnode isolate", "meshnode isolate -print"},

@@ -21,15 +21,15 @@ import (
 // logFlags are the flags of logs.
 type logFlags struct {
 	*target
-	query     api.LogQuery
-	node      *string
-	out, errs bool
-	access    bool
-	raw       bool
-	stamped   bool
-	lines     int
-	since     sinceFlag
-	stay      bool
+	query        api.LogQuery
+	node         *string
+	out, errs    bool
+	access       bool
+	raw          bool
+	stamped      bool
+	lines        int
+	since, until sinceFlag
+	stay         bool
 }
 
 func logsVerb() verb {
@@ -44,6 +44,11 @@ func logsVerb() verb {
 			f := declareLogs(fs)
 			return func(ctx context.Context, c *console, in input) error {
 				query := f.ask(in)
+				if query.Follow && (query.Around > 0 || !query.Until.IsZero()) {
+					return usagef("-until and -around are for past lines; leave out -follow")
+				} else if !query.Until.IsZero() && query.Until.Before(query.Since) {
+					return usagef("-until is before -since")
+				}
 				return f.with(c, func(client *api.Client) error { return f.print(ctx, c, client, query) })
 			}
 		},
@@ -60,8 +65,11 @@ func declareLogs(fs *flag.FlagSet) *logFlags {
 	fs.BoolVar(&f.out, "out", false, "only standard output")
 	fs.BoolVar(&f.errs, "err", false, "only standard error")
 	fs.BoolVar(&f.access, "access", false, "requests, of apps with access_log")
-	fs.Var(&f.since, "since", "`when` only what is newer: 10m, or 2026-01-31T12:00:00Z")
+	fs.Var(&f.since, "since", "`when` only what is newer: 10m, 7d, 03:00, yesterday, or a date")
 	fs.StringVar(&f.query.Grep, "grep", "", "`pattern` only lines that match this regular expression")
+	fs.Var(&f.until, "until", "`when` only what is older")
+	fs.Var(countFlag{&f.query.Around}, "around", "`n` with -grep: also n lines before and after each match")
+	fs.Var(countFlag{&f.query.Around}, "C", appfile.SameAs+"around")
 	fs.StringVar(&f.query.Worker, "worker", "", "`n` only the workers of this number")
 	fs.BoolVar(&f.raw, "raw", false, "only what was printed, without where it comes from")
 	fs.BoolVar(&f.stamped, "timestamp", false, "begin each line with its time")
@@ -74,7 +82,7 @@ func declareLogs(fs *flag.FlagSet) *logFlags {
 func (f *logFlags) ask(in input) api.LogQuery {
 	q := f.query
 	q.Node, q.Since, q.Lines = *f.node, f.since.at, f.lines
-	q.Progress = q.Grep != ""
+	q.Progress, q.Until = q.Grep != "", f.until.findEnd(q.Since)
 	q.Follow = q.Follow && !f.stay
 	switch {
 	case f.access:
@@ -85,7 +93,7 @@ func (f *logFlags) ask(in input) api.LogQuery {
 		q.Stream = api.StreamErr
 	}
 	if q.Lines < 0 {
-		if q.Lines = 15; !q.Since.IsZero() {
+		if q.Lines = min(15*(1+2*q.Around), api.MaxLogLines); !q.Since.IsZero() {
 			q.Lines = api.MaxLogLines
 		}
 	}
@@ -107,25 +115,6 @@ func (f countFlag) Set(v string) error {
 	}
 	*f.to = n
 	return nil
-}
-
-// sinceFlag is a moment: so long ago, or a time.
-type sinceFlag struct{ at time.Time }
-
-func (f *sinceFlag) String() string { return "" }
-
-func (f *sinceFlag) Set(v string) error {
-	if d, err := time.ParseDuration(v); err == nil && d >= 0 {
-		f.at = time.Now().Add(-d)
-		return nil
-	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02"} {
-		if t, err := time.ParseInLocation(layout, v, time.Local); err == nil {
-			f.at = t
-			return nil
-		}
-	}
-	return fmt.Errorf("%q is no time; give one like 10m or 2026-01-31T12:00:00Z", v)
 }
 
 // maxLogNames is how many bytes the names of apps may take in a request. A node reads 16 KiB of its header.
@@ -163,6 +152,8 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 			return nil
 		case line.Kind == api.KindProgress:
 			progress.show(c, line)
+			return nil
+		case !query.Until.IsZero() && line.Time.After(query.Until): // from an older server
 			return nil
 		case f.json:
 			return c.encode(line, "")

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"math"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -128,7 +129,7 @@ func TestJSONIsTheStatus(t *testing.T) {
 	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
-	if got.Cluster != f.status.Cluster || len(got.Members) != 3 || got.Warnings[0] != f.status.Warnings[0] {
+	if got.Cluster != f.status.Cluster || len(got.Members) != 3 || !reflect.DeepEqual(got.Warnings[0], f.status.Warnings[0]) {
 		t.Errorf("%+v", got)
 	}
 }

@@ -58,11 +58,12 @@ func (c *console) newcomer() bool {
 	return c.typed && !c.sets() && !local.IsNode(c.environ) && !exists(config.DefaultDataDir(c.environ))
 }
 
-// sets reports whether a variable sets anything of a node. MESHNODE_CONTEXT is about clusters elsewhere.
+// sets reports whether a variable sets anything of a node. Two are about clusters elsewhere.
 func (c *console) sets() bool {
 	return slices.ContainsFunc(c.environ, func(kv string) bool {
 		name, value, _ := strings.Cut(kv, "=")
-		return strings.HasPrefix(name, config.EnvPrefix) && name != config.EnvPrefix+"CONTEXT" && value != ""
+		return strings.HasPrefix(name, config.EnvPrefix) && name != config.EnvPrefix+"CONTEXT" && name != config.EnvPrefix+"SUDO_PASSWORD" &&
+			value != ""
 	})
 }
 

@@ -17,7 +17,7 @@ func commandGroups() []commandGroup {
 		{"Daily commands", "init deploy rollback status logs events dashboard describe exec change scale reload"},
 		{"Apps", "start stop restart delete list releases promote split env serve run signal reset pid"},
 		{"App files", "validate plan apply import"},
-		{"Diagnosis", "doctor top explain audit flush reloadLogs"},
+		{"Diagnosis", "doctor routes top explain audit flush reloadLogs"},
 		{"Servers", "server members drain leave force-leave token admit"},
 		{"One server", "startup unstartup isolate upgrade kill"},
 		{"Cluster", "set cert snapshot recover keygen key"},

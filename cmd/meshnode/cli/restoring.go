@@ -288,7 +288,7 @@ func (r *restoration) change(from *snapshotFile, servers successors) appVerb {
 				request.Restored = nil
 				changed, err = rollout.Put(ctx, client, old, request)
 			}
-			if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(e.Message, name) {
+			if e, ok := errors.AsType[*api.Error](err); ok {
 				err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
 			}
 			// A snapshot of the configuration alone has no summary. Scripts restore it, and then deploy.

@@ -99,7 +99,7 @@ func (f *serverFlags) runSubcommand(ctx context.Context, c *console, words []str
 			if err != nil {
 				return err
 			}
-			return f.printResult(c, status.Members, "the servers run "+c.version)
+			return f.printResult(c, status.Members, "the servers run "+api.ShortVersion(c.version))
 		})
 	case len(rest) != 1 || rest[0] == "":
 		return usagef("name one server, as `meshnode members` shows it")

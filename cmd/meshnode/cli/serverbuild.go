@@ -200,7 +200,7 @@ func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, a
 	case api.IsUnknownRoute(err):
 		return made, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
 			"the server runs an older version of meshnode, which cannot build")
-	case b.forced && api.CodeOf(err) == api.CodeFailed && strings.Contains(err.Error(), "npm is not installed"):
+	case b.forced && api.ReasonOf(err) == api.ReasonNoNPM:
 		return made, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && ctx.Err() == nil:
 		return made, fmt.Errorf("the build has not ended, so nothing was deployed: %w", err)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -48,6 +49,8 @@ func setVerb() verb {
 			"                    (default https://nodejs.org/dist); off for nowhere.",
 			"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
 			"                    finding begins and ends. It is kept encrypted.",
+			"notify_format=name  json, slack, discord, teams, google-chat or ntfy (default by",
+			"                    the URL). Both settings send a test message.",
 			"target_load=60      the share of their cores, in percent, above which status",
 			"                    wants more servers; 10 to 90.",
 		},
@@ -89,7 +92,7 @@ func parseSettings(args []string) (map[string]string, error) {
 }
 
 // set changes what is given, and shows all settings.
-func (t *target) set(ctx context.Context, c *console, client *api.Client, values map[string]string) error {
+func (t *target) set(ctx context.Context, c *console, client *api.Client, values map[string]string) (err error) {
 	if values[spec.SettingNotify] != "" { // an older server would refuse it, and write the URL into its audit log
 		if _, err := api.Ask(ctx, client, api.OpEvents, api.EventQuery{}); api.IsUnknownRoute(err) {
 			return api.Errorf(api.CodeOutdated, "upgrade it first",
@@ -106,6 +109,10 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
 		return err
+	}
+	if _, hasFormat := values[spec.SettingNotifyFormat]; status.Settings[spec.SettingNotify] != "" &&
+		(hasFormat || values[spec.SettingNotify] != "") {
+		defer func() { err = cmp.Or(err, sendTestMessage(ctx, c, client)) }()
 	}
 	if t.json {
 		return c.printJSON(status.Settings)
@@ -126,4 +133,19 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	report, err := addressReport(ctx, client)
 	fmt.Fprint(c.errs, screen.Text("\n"+report)) // standard output holds settings only
 	return err
+}
+
+func sendTestMessage(ctx context.Context, c *console, client *api.Client) error {
+	got, err := api.Ask(ctx, client, api.OpTestNotify, api.None{})
+	switch body := strings.TrimSuffix(": "+got.Body, ": "); {
+	case api.IsUnknownRoute(err):
+	case err != nil:
+		return err
+	case got.Error != "":
+		return fmt.Errorf("the setting is saved, but a test message in the format %s has failed: %s%s; correct notify or notify_format",
+			got.Format, got.Error, body)
+	default:
+		c.say("a test message in the format %s was accepted with status %d%s", got.Format, got.Status, body)
+	}
+	return nil
 }

@@ -188,13 +188,14 @@ func membersTable(members []api.MemberStatus, width int) string {
 		"TRUSTED")
 	for _, m := range members {
 		if m.Status == "failed" || m.Status == "left" || m.Uptime == 0 { // what it last said of itself holds no longer, or it says nothing
-			t.Row(m.Node, m.Addr, m.Status, top.FormatRole(m), "-", "-", "-", "-", fmt.Sprint(m.Cores), layout.OrDash(m.Version),
+			t.Row(m.Node, m.Addr, top.FormatStatus(m), top.FormatRole(m), "-", "-", "-", "-", fmt.Sprint(m.Cores),
+				layout.OrDash(api.ShortVersion(m.Version)),
 				"-", trustedText(m.Trusted))
 			continue
 		}
 		t.Row(m.Node, m.Addr, m.Status, top.FormatRole(m), layout.HumanShare(m.Load), fmt.Sprint(m.Connections),
 			fmt.Sprint(m.ForwardedIn),
-			fmt.Sprint(m.ForwardedOut), fmt.Sprint(m.Cores), layout.OrDash(m.Version), layout.HumanDuration(m.Uptime),
+			fmt.Sprint(m.ForwardedOut), fmt.Sprint(m.Cores), layout.OrDash(api.ShortVersion(m.Version)), layout.HumanDuration(m.Uptime),
 			trustedText(m.Trusted))
 	}
 	return t.Fit(width, "TRUSTED", "FWD IN", "FWD OUT", "CORES", "VERSION", "ADDR", "UPTIME").String()

@@ -46,7 +46,8 @@ type input struct {
 func verbs() []verb {
 	return []verb{
 		runVerb(), startVerb(), deployVerb(), serveVerb(), listVerb(), statusVerb(), topVerb(), dashboardVerb(), eventsVerb(),
-		doctorVerb(), describeVerb(), explainVerb(), logsVerb(), flushVerb(), reloadLogsVerb(), reloadVerb(), restartVerb(),
+		routesVerb(), doctorVerb(), describeVerb(), explainVerb(), logsVerb(), flushVerb(), reloadLogsVerb(), reloadVerb(),
+		restartVerb(),
 		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), splitVerb(), envVerb(),
 		execVerb(), pidVerb(), signalVerb(), resetVerb(),
 		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(),

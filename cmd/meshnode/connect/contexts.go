@@ -26,6 +26,8 @@ type ContextStore struct{ Folder string }
 type Context struct {
 	Addresses   []string `json:"addresses"`   // of servers of the cluster: all host:port, or all ssh://
 	Certificate string   `json:"certificate"` // with its private key; empty with SSH
+	// IsFounding is set until server add has seen the first server run.
+	IsFounding bool `json:"founding,omitempty"`
 }
 
 // UsesSSH reports whether the context reaches its servers by SSH.

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/balancer/stats"
 	"meshnode/node/api"
 )
 
@@ -94,7 +95,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serveData(w http.ResponseWriter, r *http.Request) {
-	steps := map[string]time.Duration{"5m": 5 * time.Second, "1h": time.Minute, "24h": 15 * time.Minute}
+	steps := map[string]time.Duration{"5m": 5 * time.Second, "1h": time.Minute, "24h": 15 * time.Minute, "7d": time.Hour}
 	step, ok := steps[r.URL.Query().Get("span")]
 	if !ok {
 		step = time.Minute
@@ -103,6 +104,12 @@ func (s *Server) serveData(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
+	}
+	var failure stats.Failure
+	if json.Unmarshal([]byte(r.URL.Query().Get("failure")), &failure) == nil {
+		if snapshot.FailureLogs, err = s.source.readFailureLogs(r.Context(), r.URL.Query().Get("app"), failure); err != nil {
+			snapshot.Missing = err.Error()
+		}
 	}
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(snapshot); err != nil {

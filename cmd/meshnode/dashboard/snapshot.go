@@ -1,10 +1,14 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"meshnode/balancer/stats"
 	"meshnode/node/api"
 )
 
@@ -12,8 +16,8 @@ import (
 const Refresh = 3 * time.Second
 
 const (
-	shownEvents, shownLines = 100, 30
-	askTime                 = 30 * time.Second // a login by SSH may try several servers
+	shownEvents, shownLines, shownRoutes = 100, 30, 8
+	askTime                              = 30 * time.Second // a login by SSH may try several servers
 )
 
 // Snapshot is all that a view shows.
@@ -23,9 +27,13 @@ type Snapshot struct {
 	Capacity string             `json:"capacity,omitempty"` // that of Status, in words
 	History  []api.Point        `json:"history"`
 	Events   []api.Event        `json:"events"`
-	Workers  []api.WorkerStatus `json:"workers,omitempty"` // these two for one app
+	Workers  []api.WorkerStatus `json:"workers,omitempty"` // these three for one app
 	Logs     []api.LogLine      `json:"logs,omitempty"`
-	Missing  string             `json:"missing,omitempty"` // why a part is not there
+	Releases []api.Release      `json:"releases,omitempty"`
+	Routes   []api.SiteRoute    `json:"routes,omitempty"` // of that app, or else of the site that matters most now
+	// FailureLogs are what a worker has printed during the failure that the page has asked for.
+	FailureLogs []api.LogLine `json:"failure_logs,omitempty"`
+	Missing     string        `json:"missing,omitempty"` // why a part is not there
 }
 
 // Source asks a cluster for snapshots. Several views share its answers.
@@ -38,6 +46,8 @@ type Source struct {
 	history cached[api.HistoryQuery, []api.Point]
 	workers cached[string, []api.WorkerStatus]
 	logs    cached[string, []api.LogLine]
+	routes  cached[string, []api.SiteRoute]
+	failure cached[string, []api.LogLine]
 }
 
 // cached is the result of the last query.
@@ -96,6 +106,13 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 		note(err)
 		out.Logs, err = s.logs.get(q.App, maxAge, func() ([]api.LogLine, error) { return s.readLogs(ctx, q.App) })
 		note(err)
+		out.Releases, _ = api.Ask(ctx, s.Client, api.OpReleases, api.None{}, q.App) // the parts above report a failure
+	}
+	if app := cmp.Or(q.App, chooseSite(status)); app != "" {
+		routes, _ := s.routes.get(app, max(Refresh, perServer(600*time.Millisecond)), func() ([]api.SiteRoute, error) {
+			return api.Ask(ctx, s.Client, api.OpRoutes, api.RoutesQuery{App: app}) // an older server has none
+		})
+		out.Routes = ChooseRoutes(routes, shownRoutes)
 	}
 	return out, nil
 }
@@ -108,4 +125,34 @@ func (s *Source) readLogs(ctx context.Context, app string) (lines []api.LogLine,
 		return nil
 	})
 	return lines, err
+}
+
+// chooseSite returns the site with the most urgent finding about routes, or else the busiest.
+func chooseSite(status api.Status) (name string) {
+	if i := slices.IndexFunc(status.Warnings, func(w api.Warning) bool { return len(w.Routes) > 0 }); i >= 0 {
+		return status.Warnings[i].App
+	}
+	var most uint64
+	for _, a := range status.Apps {
+		if len(a.URLs) > 0 && a.Requests != nil && a.Requests.Total >= most {
+			name, most = a.App, a.Requests.Total
+		}
+	}
+	return name
+}
+
+// ChooseRoutes gives half of the places to the routes that fail most, which come first, and the rest to those that take most time.
+func ChooseRoutes(routes []api.SiteRoute, count int) []api.SiteRoute {
+	if len(routes) <= count {
+		return routes
+	}
+	routes = slices.Clone(routes)
+	slices.SortStableFunc(routes[count/2:], func(a, b api.SiteRoute) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	return routes[:count]
+}
+
+func (s *Source) readFailureLogs(ctx context.Context, app string, f stats.Failure) ([]api.LogLine, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure.get(fmt.Sprint(app, f), time.Minute, func() ([]api.LogLine, error) { return s.Client.ReadFailureLogs(ctx, app, f) })
 }

@@ -9,7 +9,6 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
-	"meshnode/store/spec"
 )
 
 // checkReachable fails if an app runs, but a client address is not open on some server. With tell, it also notes where the app itself
@@ -24,7 +23,7 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, tell bool) erro
 	}
 	why, everywhere := findClosedPorts(d, o.Nodes)
 	for _, w := range d.Warnings {
-		if (w.Sites || w.Standby || w.Exposed) && (w.Remedy != spec.CloseOwnPort || !r.WarnedOfOwnPort[o.App]) {
+		if (w.Sites || w.Standby || w.Exposed) && (!w.IsAboutOwnPort() || !r.WarnedOfOwnPort[o.App]) {
 			r.note("warning: %s; %s", w.What, w.Remedy)
 		}
 		tell = tell && !w.Standby && !w.Exposed // the note would contradict the warning

@@ -96,15 +96,18 @@ func (r *Runner) outcomeOf(ctx context.Context, d api.Deployment, name string, l
 		return r.confirmDone(ctx, o)
 	case state == spec.RolledBack:
 		return r.confirmBack(ctx, o, item, why)
-	case r.operation.Undoes && item.Why == api.TakenBack && (state == spec.Skipped || item.Step):
+	case r.operation.Undoes && api.IsCancelled(item.Why) && (state == spec.Skipped || item.Step):
 		o.Outcome = Unchanged
 		return o, nil
-	case r.operation.Undoes && item.Why == api.TakenBack:
+	case r.operation.Undoes && api.IsCancelled(item.Why):
 		return o, fmt.Errorf("%s: keeps release %d, because it did not run before this deploy; see: meshnode releases %s", name,
 			item.Release, api.Word(name))
 	case state == spec.Skipped:
 		o.Outcome = Refused
-		return o, fmt.Errorf("%s: left as it is, because %s", name, strings.Replace(why, api.TakenBack, "the deploy was "+api.TakenBack, 1))
+		if api.IsCancelled(why) {
+			why = "the deploy was " + why
+		}
+		return o, fmt.Errorf("%s: left as it is, because %s", name, why)
 	}
 	if p, err := api.Ask(ctx, r.Client, api.OpProgress, api.ProgressQuery{Release: item.Release}, name); err == nil {
 		o.Nodes = p.Nodes
@@ -134,7 +137,7 @@ func (r *Runner) confirmBack(ctx context.Context, o Outcome, item api.Deployment
 			o.App, api.Word(o.App))
 	}
 	o, err = judgeNodes(o)
-	switch undone := r.operation.Undoes && item.Why == api.TakenBack; {
+	switch undone := r.operation.Undoes && api.IsCancelled(item.Why); {
 	case undone && o.Refused != nil:
 		o.Release, o.Refused = o.Refused.Kept, nil
 		return judgeNodes(o)

@@ -73,10 +73,16 @@ func (a *addition) findCluster() (err error) {
 		if a.before = a.members[0].Status; !a.before.Quorum {
 			return errors.New("the cluster has no majority, so no server can join; see: meshnode status")
 		}
+		if err := forEach(a.members, a.checkNotNewer); err != nil && len(a.newcomers) > 0 {
+			return err
+		}
 		if a.before.Settings[spec.SettingIsolation] != spec.IsolationOn && len(a.newcomers) > 0 && !a.Force {
 			return errors.New("this cluster does not isolate projects, so apps would have other rights on a new server; convert it first: " +
 				"meshnode help isolate (or go on with -force)")
 		}
+	case len(a.saved.Addresses) > 0 && !a.saved.IsFounding:
+		return fmt.Errorf("no server of the context %s has its cluster; name one that has: meshnode context add -replace %[1]s ssh://LOGIN; "+
+			"if all are lost, begin anew after: meshnode context delete %[1]s", a.o.Context)
 	case a.readSettings(a.newcomers[0]).Temporary:
 		return errors.New("a temporary server cannot found a cluster; add the first one without -temporary")
 	case a.Key == "":
@@ -97,8 +103,8 @@ func (a *addition) checkOwnership(s *server) error {
 	case (s.HasState || s.Key != "") && (s.Key == "" || s.Key != a.Key):
 		return fmt.Errorf("it belongs to another cluster; to use that one: meshnode context add NAME %s; to give it up, stop meshnode "+
 			"there, and move %s and /etc/meshnode away", api.Word(s.addr), s.DataDir)
-	case s.HasState && len(a.members) == 0:
-		return errStopped
+	case s.HasState && (len(a.members) == 0 || s.Status.Node == ""): // only a running node tells its cluster and its version
+		return fmt.Errorf("%w; or, to add it as a new server, stop the service and move %s away", errStopped, s.DataDir)
 	}
 	return nil
 }
@@ -165,6 +171,7 @@ func (a *addition) addToContext(s *server) error {
 	if !slices.Contains(a.saved.Addresses, s.addr) && (!s.self().Temporary || len(a.saved.Addresses) == 0) {
 		a.saved.Addresses = append(a.saved.Addresses, s.addr)
 	}
+	a.saved.IsFounding = !s.isMember()
 	current, err := a.o.Contexts.ReadCurrent()
 	if err = cmp.Or(err, a.o.Contexts.SaveContext(a.o.Context, a.saved)); err != nil || current != "" {
 		return err
@@ -235,7 +242,7 @@ func chooseName(s *server, cluster api.Status) string {
 		m := FindMember(cluster, name)
 		at, _ := netip.ParseAddrPort(m.Addr) // zero for an unknown name
 		return name != "" && !strings.HasPrefix(name, "localhost") &&
-			(m.Node == "" || m.Status == "left" || slices.Contains(s.Addresses, at.Addr()))
+			(m.Node == "" || slices.Contains(s.Addresses, at.Addr()))
 	}
 	host := notInName.ReplaceAllString(s.Hostname, "-")
 	names := []string{s.Variables["node"], host}

@@ -132,6 +132,8 @@ func (c *Cluster) needMembers() ([]*server, error) {
 		fmt.Errorf("there is no context %s; add it: meshnode context add %[1]s ssh://root@web-1", c.o.Context))
 }
 
+var errDisconnected = errors.New("the SSH connection has ended; repeat the command")
+
 var errStopped = errors.New("its node does not answer; run there: systemctl start meshnode")
 
 // forEach works on several servers at once. Each line of its error begins with a server.
@@ -160,7 +162,7 @@ func (s *server) nameError(err error) error {
 func callAgent[In, Out any](s *server, call setup.Call[In, Out], in In) (out Out, _ error) {
 	stream, err := s.login.OpenStream()
 	if err != nil {
-		return out, fmt.Errorf("the SSH connection has ended (%w); repeat the command", err)
+		return out, errDisconnected
 	}
 	defer stream.Close()
 	return call.Do(stream, in, s.say)
@@ -176,7 +178,7 @@ func (s *server) newClient() *api.Client {
 	return api.NewClient(func(context.Context) (net.Conn, error) {
 		stream, err := s.login.OpenStream()
 		if err != nil {
-			return nil, err
+			return nil, errDisconnected
 		}
 		if _, err := setup.DialNode.Do(stream, api.None{}, s.say); err != nil {
 			stream.Close()

@@ -75,6 +75,8 @@ func awaitStatus(ctx context.Context, client *api.Client, check func(api.Status)
 		}
 		if err == nil {
 			return nil
+		} else if errors.Is(err, errDisconnected) {
+			return errDisconnected
 		} else if bounded.Err() == nil {
 			lack = connect.PlainError(err)
 		}

@@ -33,6 +33,9 @@ func (c *Cluster) PlanRemoval(word string) (*Removal, error) {
 	r := &Removal{cluster: c, Node: FindMember(members[0].Status, word).Node}
 	r.logins = c.filter(func(s *server) bool { return s.isNamed || s.ssh.Host == word || s.addr == word })
 	for _, s := range r.logins {
+		if s.Key != "" && s.Key != members[0].Key && s.isNamed {
+			return nil, fmt.Errorf("%s belongs to another cluster; name that with -context", s.ssh.Host)
+		}
 		node := s.findNode(members[0].Status)
 		if r.Node != "" && node != "" && node != r.Node {
 			return nil, fmt.Errorf("%s means both %s and %s; give a login, like root@web-1", word, r.Node, node)
@@ -64,7 +67,9 @@ func (s *server) findNode(status api.Status) string {
 	}
 	for _, m := range status.Members {
 		at, _ := netip.ParseAddrPort(m.Addr) // a zero one matches nothing
-		if slices.Contains(s.Addresses, at.Addr()) || !s.isReached() && (s.ssh.Host == m.Node || s.ssh.Host == at.Addr().String()) {
+		// Other clusters may have the same private addresses.
+		isThere := m.Status != "alive" && slices.Contains(s.Addresses, at.Addr())
+		if isThere || !s.isReached() && (s.ssh.Host == m.Node || s.ssh.Host == at.Addr().String()) {
 			return m.Node
 		}
 	}

@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/Masterminds/semver/v3"
 
 	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 )
-
-// provenAfter is how long a new program has to run before the next server gets it.
-const provenAfter = 5 * time.Second
 
 // Upgrade brings one server after the other to this client's version. force also goes back to an older one, and past servers that are down.
 func (c *Cluster) Upgrade(ctx context.Context, force bool) (api.Status, error) {
@@ -50,9 +46,8 @@ func (c *Cluster) checkUpgradable(s *server) error {
 	if !s.isMember() {
 		return cmp.Or(s.err, errStopped)
 	}
-	theirs, errTheirs := semver.NewVersion(s.self().Version)
-	if ours, err := semver.NewVersion(c.o.Version); err == nil && errTheirs == nil && theirs.GreaterThan(ours) {
-		return fmt.Errorf("it runs %s, which is newer than this client; install that version here", s.self().Version)
+	if err := c.checkNotNewer(s); err != nil {
+		return err
 	}
 	// A repeat must not pass the server at which the last run has stopped.
 	if c.isCurrent(s) && slices.ContainsFunc(c.servers, func(other *server) bool { return !c.isCurrent(other) }) {
@@ -67,14 +62,11 @@ func (c *Cluster) upgradeServer(ctx context.Context, s *server) error {
 	if err := s.refreshStatus(ctx); err != nil {
 		return err
 	}
-	s.say("upgrading from " + s.self().Version)
+	s.say("upgrading from " + api.ShortVersion(s.self().Version))
 	if err := tellAgent(s, setup.Upgrade, api.None{}); err != nil {
 		return err
 	}
 	return awaitStatus(ctx, s.newClient(), func(now api.Status) error {
-		if self := FindMember(now, now.Node); self.Version != c.o.Version || self.Uptime < provenAfter.Seconds() {
-			return errors.New("the new program does not stay up; run there: journalctl -u meshnode")
-		}
 		return cmp.Or(checkServing(s.Status, now), checkNoNewAlarm(s.Status, now))
 	})
 }
@@ -101,4 +93,12 @@ func (c *Cluster) reportOtherVersions(status api.Status) (err error) {
 		}
 	}
 	return err
+}
+
+func (c *Cluster) checkNotNewer(s *server) error {
+	theirs, errTheirs := semver.NewVersion(s.self().Version)
+	if ours, err := semver.NewVersion(c.o.Version); err == nil && errTheirs == nil && theirs.GreaterThan(ours) {
+		return fmt.Errorf("it runs %s, which is newer than this client; install that version here", s.self().Version)
+	}
+	return nil
 }

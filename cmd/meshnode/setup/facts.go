@@ -41,7 +41,7 @@ type Facts struct {
 
 func (m Machine) inspect(ctx context.Context, _ api.None) (f Facts, err error) {
 	err = m.runLocked(ctx, func() (err error) {
-		f = Facts{Version: m.Version, Addresses: local.ListAddresses(), Obstacles: m.findObstacles(), DataDir: m.DataDir,
+		f = Facts{Version: m.Version, Addresses: local.ListAddresses(), Obstacles: m.findObstacles(ctx), DataDir: m.DataDir,
 			Variables: parseVariables(m.ReadVariables()), HasState: m.hasState(), Status: m.askStatus(ctx),
 			IsInstalled: haveSameContent(m.Program, m.findServiceProgram(ctx))}
 		stored, _ := os.ReadFile(filepath.Join(m.DataDir, keyFile)) // a new server has none
@@ -71,7 +71,10 @@ func haveSameContent(a, b string) bool {
 	return errA == nil && errB == nil && bytes.Equal(first, second)
 }
 
-func (m Machine) findObstacles() (found []string) {
+func (m Machine) findObstacles(ctx context.Context) (found []string) {
+	if err := m.checkNodeJS(ctx); err != nil {
+		found = append(found, err.Error())
+	}
 	if !exists("/run/systemd/system") {
 		found = append(found, "systemd does not run it; have its init system run: meshnode -isolate -join ADDRESS")
 	}

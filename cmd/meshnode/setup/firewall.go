@@ -77,10 +77,10 @@ func planUFW(o Opening, status string) Rules {
 
 // planFirewalld adds each rule twice, because a reload would drop the operator's rules that are not permanent.
 func (m Machine) planFirewalld(ctx context.Context, o Opening) Rules {
-	var options []string
+	var rules, ports []string
 	for _, peer := range o.Peers {
 		for _, protocol := range []string{"tcp", "udp"} {
-			options = append(options, fmt.Sprintf("--add-rich-rule=rule family=%s source address=%s port port=%d protocol=%s accept",
+			rules = append(rules, fmt.Sprintf("--add-rich-rule=rule family=%s source address=%s port port=%d protocol=%s accept",
 				byFamily(peer, "ipv4", "ipv6"), peer, o.PeerPort, protocol))
 		}
 	}
@@ -88,14 +88,16 @@ func (m Machine) planFirewalld(ctx context.Context, o Opening) Rules {
 	open, services := strings.Fields(zone), map[string]string{"80": "http", "443": "https"}
 	for _, port := range o.SitePorts {
 		if !slices.Contains(open, port+"/tcp") && !slices.Contains(open, services[port]) {
-			options = append(options, "--add-port="+port+"/tcp")
+			ports = append(ports, "--add-port="+port+"/tcp")
 		}
 	}
-	if len(options) == 0 {
-		return Rules{}
+	r := Rules{AreLasting: true}
+	for _, options := range [][]string{rules, ports} { // one call takes only one kind
+		if len(options) > 0 {
+			r.Commands = append(r.Commands, append([]string{"firewall-cmd", "--permanent"}, options...), append([]string{"firewall-cmd"}, options...))
+		}
 	}
-	return Rules{AreLasting: true,
-		Commands: [][]string{append([]string{"firewall-cmd", "--permanent"}, options...), append([]string{"firewall-cmd"}, options...)}}
+	return r
 }
 
 // planNftables opens every input chain, because a packet has to pass them all.

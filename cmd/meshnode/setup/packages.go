@@ -3,8 +3,11 @@ package setup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -44,8 +47,28 @@ func (m Machine) addNodeJS(ctx context.Context, _ api.None) error {
 	if errors.Is(updateErr, errLocked) {
 		return updateErr
 	}
+	if err := m.checkNodeJS(ctx); err != nil { // a new image has had no lists until now
+		return err
+	}
 	if err := m.runApt(ctx, append([]string{"install", "-y", "--no-install-recommends", "--no-remove"}, missing...)...); err != nil {
 		return errors.Join(updateErr, err)
+	}
+	return nil
+}
+
+var nodeVersion = regexp.MustCompile(`(?:^v|Candidate: (?:\d+:)?)(\d+)\.`)
+
+// checkNodeJS refuses one in which the preload would not run: the installed one, or else the one that apt offers.
+func (m Machine) checkNodeJS(ctx context.Context) error {
+	const oldest = 18
+	text, err := m.runCommand(ctx, "node", "--version")
+	if err != nil {
+		text, _ = m.runCommand(ctx, "apt-cache", "policy", "nodejs") // then nothing is known
+	}
+	if found := nodeVersion.FindStringSubmatch(text); found != nil {
+		if major, _ := strconv.Atoi(found[1]); major < oldest {
+			return fmt.Errorf("its system has Node.js %d; install %d or newer into /usr/local, or use a newer system", major, oldest)
+		}
 	}
 	return nil
 }

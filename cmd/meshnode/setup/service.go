@@ -66,15 +66,16 @@ func (m Machine) startService(ctx context.Context, v Variables) error {
 	}
 	program := m.findServiceProgram(ctx)
 	commands := [][]string{systemctl("stop"), {program, "isolate"}, systemctl("enable"), systemctl("start", "--no-block")}
+	source := m.Program
 	if program == "" {
 		program = defaultProgram
 		commands = [][]string{{program, "isolate"}, {program, "startup"}}
-	} else if m.hasState() { // a member that is only stopped must not be converted on the side
-		commands = slices.Delete(commands, 1, 2)
+	} else if m.hasState() { // a member that is only stopped must not be converted or downgraded on the side
+		source, commands = program, slices.Delete(commands, 1, 2)
 	}
 	err := checkProgramName(program)
 	if err == nil {
-		err = cmp.Or(copyProgram(m.Program, program), v.writeTo(m.EnvFile))
+		err = cmp.Or(copyProgram(source, program), v.writeTo(m.EnvFile))
 	}
 	if err == nil {
 		err = m.runCommands(ctx, commands...)
@@ -85,15 +86,22 @@ func (m Machine) startService(ctx context.Context, v Variables) error {
 	return m.awaitCluster(ctx)
 }
 
-func (m Machine) awaitCluster(ctx context.Context) error {
+func (m Machine) awaitStatus(ctx context.Context, isWanted func(api.Status) bool) bool {
 	client := m.newClient()
 	defer client.Close()
 	bounded, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	for status, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
-		if err == nil && status.Cluster != "" && status.Quorum {
-			return nil
+		if err == nil && isWanted(status) {
+			return true
 		}
+	}
+	return false
+}
+
+func (m Machine) awaitCluster(ctx context.Context) error {
+	if m.awaitStatus(ctx, func(status api.Status) bool { return status.Cluster != "" && status.Quorum }) {
+		return nil
 	}
 	log, _ := m.runCommand(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT=meshnode.service") // it is only a hint
 	return fmt.Errorf("the node has not joined a cluster yet, and goes on trying (%s); run there: meshnode doctor", joinLastLines(log))
@@ -114,23 +122,30 @@ func (m Machine) upgrade(ctx context.Context, _ api.None) error {
 	if err := checkProgramName(program); err != nil {
 		return err
 	}
+	// The file may have been replaced since the node has started. The lock of the data folder names the node's process.
+	node, err := os.ReadFile(filepath.Join(m.DataDir, "lock"))
 	former := program + ".former"
-	if !haveSameContent(m.Program, program) {
-		if err := copyProgram(program, former); err != nil {
-			return err
-		}
-		if err := copyProgram(m.Program, program); err != nil {
-			return err
-		}
+	if err = cmp.Or(err, copyProgram(filepath.Join("/proc", strings.TrimSpace(string(node)), "exe"), former)); err != nil {
+		return fmt.Errorf("keep a copy of the running program: %w", err)
 	}
 	self, err := os.Executable()
-	if err == nil {
+	if err = cmp.Or(err, copyProgram(m.Program, program)); err == nil {
 		_, err = m.runCommand(ctx, self, "upgrade", "-addr", m.socket(), program)
 	}
-	if err != nil && exists(former) {
-		err = errors.Join(err, os.Rename(former, program))
+	if err != nil {
+		return errors.Join(err, os.Rename(former, program))
 	}
-	return err
+	if m.awaitStatus(ctx, hasStayedUp) {
+		return nil
+	}
+	return errors.Join(
+		errors.New("the new program does not stay up, so the service restarts with the former one; see there: journalctl -u meshnode"),
+		os.Rename(former, program), m.runCommands(ctx, systemctl("restart", "--no-block")))
+}
+
+func hasStayedUp(status api.Status) bool {
+	const seconds = 5
+	return slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == status.Node && m.Uptime >= seconds })
 }
 
 // remove takes this server out of its cluster. Shared files and logs stay.

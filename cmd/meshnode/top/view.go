@@ -61,7 +61,8 @@ func (v *View) Lines() []string {
 		}
 		events := v.drawEvents(false)
 		table := v.drawTable(room - len(top) - min(len(events), 3) - 1)
-		all = slices.Concat(all, top, table, []line{{}}, events)
+		routes := v.drawRoutes(room - len(top) - len(table) - min(len(events), 3) - 1)
+		all = slices.Concat(all, top, table, routes, []line{{}}, events)
 	}
 	all = append(all, make([]line, v.Height)...)[:max(v.Height-1, 0)]
 	keys := " Tab apps, servers, events, findings   ↑↓ move   Enter open   q quit"
@@ -207,7 +208,7 @@ func (v *View) listRows() (head []string, rows []row) {
 	} else {
 		head = []string{"SERVER", "STATUS", "ROLE", ">CPU", ">FREE MEMORY", ">FREE DISK", ">CONNS"}
 		for _, m := range v.Status.Members {
-			cells := []string{m.Node, m.Status, FormatRole(m), "-", "-", "-", "-"}
+			cells := []string{m.Node, FormatStatus(m), FormatRole(m), "-", "-", "-", "-"}
 			if m.Free != nil {
 				copy(cells[3:], []string{layout.HumanShare(m.Load), layout.HumanBytes(m.Free.Memory), layout.HumanBytes(m.Free.Disk),
 					fmt.Sprint(m.Connections)})
@@ -269,6 +270,7 @@ func (v *View) drawApp(room int) []line {
 				FormatSeconds(r.P99), FormatSeconds(r.Queue), FormatSeconds(r.Worker), FormatSeconds(r.Client))})
 		}
 	}
+	lines = append(lines, v.drawRoutes((room-len(lines))/2)...)
 	events := v.drawEvents(false)
 	lines = append(append(append(lines, line{}), events[:min(len(events), 3)]...), line{})
 	for _, l := range v.Logs[max(len(v.Logs)-max(room-len(lines), 0), 0):] {
@@ -283,4 +285,33 @@ func FormatRole(m api.MemberStatus) string {
 		return "temporary"
 	}
 	return layout.OrDash(m.Role)
+}
+
+// FormatStatus tells a server that was shut down from one that has failed.
+func FormatStatus(m api.MemberStatus) string {
+	if m.Stopped {
+		return "stopped"
+	}
+	return m.Status
+}
+
+// FormatRoutes returns a table of one app's routes, of which there is at least one.
+func FormatRoutes(routes []api.SiteRoute, width int) string {
+	t := layout.NewTable("ROUTES OF "+routes[0].App, ">REQUESTS", ">FAILED", ">P50", ">P99", ">TOTAL TIME")
+	for _, r := range routes {
+		t.Row(r.Route, fmt.Sprint(r.Requests), fmt.Sprint(r.Failed), FormatSeconds(r.P50), FormatSeconds(r.P99), FormatSeconds(r.Seconds))
+	}
+	return t.Fit(width, "P99", "REQUESTS").String()
+}
+
+// drawRoutes fills at most so many lines.
+func (v *View) drawRoutes(room int) (lines []line) {
+	if len(v.Routes) == 0 || room < 4 || v.app == "" && v.tab != tabApps {
+		return nil
+	}
+	lines = []line{{}}
+	for text := range strings.Lines(FormatRoutes(dashboard.ChooseRoutes(v.Routes, room-2), v.Width-3)) {
+		lines = append(lines, line{"", "   " + strings.TrimSuffix(text, "\n")})
+	}
+	return lines
 }

@@ -138,6 +138,9 @@ func TestAddAndRemove(t *testing.T) {
 	w.expectRefusal("meshnode server add root@web-2", "belongs to another cluster")
 	w.must("ssh root@web-2 systemctl stop meshnode")
 	w.expectRefusal("meshnode server add root@web-2", "belongs to another cluster")
+	w.expectRefusal("meshnode server remove root@web-2", "belongs to another cluster")
+	w.expectRefusal("meshnode context add lost ssh://root@web-3; meshnode server add -context lost root@web-3", "if all are lost")
+	w.must("meshnode context delete lost")
 	w.expectRefusal("meshnode server remove web-1", "the only server")
 	w.must(`ssh root@web-2 rm -r /var/lib/meshnode /etc/meshnode; mkdir ~/album; cd ~/album
 		echo "require('fs').writeFileSync('uploads/a', ''); require('http').createServer((q, r) => r.end()).listen(3000)" >server.js

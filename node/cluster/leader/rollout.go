@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"meshnode/balancer/stats"
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/reconcile"
@@ -83,15 +85,15 @@ func (r roller) step(ctx context.Context, app spec.App, all map[string]api.Local
 	if move == reconcile.Turn && len(app.Rollout.Nodes)+len(nodes) > spec.MaxTurns {
 		move = reconcile.Finish // where so many have it, the rest may take it at once
 	}
-	now, before := r.answers(app, all)
+	now, before, where := r.answers(app, all)
 	waited := r.working(fmt.Sprint(app.Name, "/", app.Created, "/", app.Release), move == reconcile.Finish)
 	var c fsm.Command
 	switch {
 	case move == reconcile.Refuse:
 		c.Refuse = r.refusal(app, nodes[0], why, all[nodes[0]].Progress[app.Name].Tail)
 	case reconcile.Worse(now, before):
-		c.Refuse = r.refusal(app, "", fmt.Sprintf("%d of %d requests failed, and %d of %d of release %d",
-			now.Failed, now.Requests, before.Failed, before.Requests, app.Rollout.Stable), nil)
+		c.Refuse = r.refusal(app, "", fmt.Sprintf("%d of %d requests%s failed, and %d of %d of release %d",
+			now.Failed, now.Requests, where, before.Failed, before.Requests, app.Rollout.Stable), nil)
 	case move == reconcile.Turn:
 		c.Advance = &fsm.Advance{App: app.Name, Release: app.Release, Nodes: nodes}
 	case move == reconcile.Finish && !reconcile.NeedsAnswers(now, before, waited):
@@ -112,9 +114,9 @@ func (r roller) refusal(app spec.App, node, why string, tail []string) *fsm.Refu
 
 // answers sums up how the new and the former release have answered requests. They do not count where the operator has decided already:
 // by a rollback, or by switching the watch time off.
-func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, before reconcile.Answered) {
+func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, before reconcile.Answered, where string) {
 	if d, _ := r.store.State().Deploying(app.Name); app.Rollout.Hold == 0 && (app.Timeouts.Watch < 0 || d.Rollback) {
-		return now, before
+		return now, before, ""
 	}
 	sum := func(release uint64) (out reconcile.Answered) {
 		for _, l := range all {
@@ -123,7 +125,31 @@ func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, befo
 		}
 		return out
 	}
-	return sum(app.Release), sum(app.Rollout.Stable)
+	now, before = sum(app.Release), sum(app.Rollout.Stable)
+	routes := make(map[string]stats.Comparison)
+	for _, l := range all {
+		for name, c := range l.Answers[app.Name][app.Release].Routes {
+			routes[name] = routes[name].Plus(c)
+		}
+	}
+	if usual := routes[stats.WholeSite].Before(); usual.Requests > before.Requests && before.Failed <= usual.Failed {
+		before = reconcile.Answered(usual)
+	}
+	if name := findWorseRoute(routes); name != "" && !reconcile.Worse(now, before) {
+		return reconcile.Answered(routes[name].Now), reconcile.Answered(routes[name].Before()), " to " + name
+	}
+	return now, before, ""
+}
+
+// findWorseRoute leaves out routes that have not worked before. Else any visitor could have a release refused.
+func findWorseRoute(routes map[string]stats.Comparison) string {
+	for _, name := range slices.Sorted(maps.Keys(routes)) {
+		now, before := reconcile.Answered(routes[name].Now), reconcile.Answered(routes[name].Before())
+		if name != stats.WholeSite && before.Requests >= before.Failed+3 && reconcile.Worse(now, before) {
+			return name
+		}
+	}
+	return ""
 }
 
 // peers is the picture of the nodes. A member counts once it is a server of the configuration: until then it cannot know the release.

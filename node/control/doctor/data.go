@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/store/spec"
@@ -19,9 +21,10 @@ func (d *Doctor) data(ctx context.Context, r api.Request, _ api.None) ([]api.War
 	var out []api.Warning
 	for _, c := range sorted(d.dataChecks(ctx, []string{r.App})) {
 		if c.State == api.CheckFinding {
-			out = append(out, api.Warning{Code: "local_data", App: r.App, What: c.What, Remedy: c.Remedy})
+			out = append(out, findings.LocalData.New(findings.App(r.App), c.What, c.Remedy))
 		}
 	}
+	api.SortFindings(out)
 	return out, nil
 }
 

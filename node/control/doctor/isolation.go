@@ -3,8 +3,9 @@ package doctor
 import (
 	"context"
 	"slices"
-	"strings"
 	"syscall"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
 	"meshnode/node/host/rights"
@@ -28,14 +29,15 @@ func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice
 			"boot Linux 5.8 or newer, and take RestrictSUIDSGID out of the service"))
 	}
 	slices.Sort(open)
-	what := "apps can read the cluster key and each other's secrets on " + strings.Join(open, ", ")
+	advice = []api.Warning{findings.NotIsolated.New(findings.About{Nodes: open})}
+	api.SortFindings(advice)
 	switch {
 	case len(open) == 0:
 		return append(checks, well(subject, "", "each project runs as a user of its own")), nil
 	case d.o.Joiner.Cluster.State().Setting(spec.SettingIsolation) == spec.IsolationOn:
-		return append(checks, finding(subject, "", what, "on one of them after the other, as root: meshnode isolate")), nil
+		return append(checks, finding(subject, "", advice[0].What, "on one of them after the other, as root: meshnode isolate")), nil
 	}
-	return checks, []api.Warning{{What: what, Remedy: "give each project a user of its own; see: meshnode help isolate"}}
+	return checks, advice
 }
 
 // askVersion runs a Node.js that an app has named. Where projects are isolated, the app may have replaced that file, so root must not.

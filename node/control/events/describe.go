@@ -36,6 +36,9 @@ func DescribeChange(before, now *spec.Cluster) (out []api.Event) {
 	}
 	for _, name := range now.ChangedApps(before) {
 		if e := describeApp(before.Apps.Named(name), now, name); e.Text != "" && (!deployed[name] || isHalted(now, name)) {
+			if _, isPart := before.Deploying(name); isPart && e.Code == api.EventRefused { // the webhook hears of the whole deploy
+				e.Code = ""
+			}
 			out = append(out, e)
 		}
 		if e := describeMove(before.Apps.Named(name), now, name); e.Text != "" {
@@ -83,11 +86,17 @@ func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
 	case spec.Running:
 		e.Text += "has begun"
 	case spec.Done:
+		for _, item := range d.Items {
+			e.Code, e.Release = api.EventReleased, cmp.Or(item.Release, e.Release)
+		}
 		e.Text += strings.TrimSuffix("is done: "+strings.Join(releases, ", "), ": ")
 	case spec.RolledBack:
 		e.Text, e.Severity = e.Text+"was taken back"+why, api.SeverityWarning
 	default:
 		e.Text, e.Severity = e.Text+"has failed"+why, api.SeverityWarning
+	}
+	if e.Severity != "" && !slices.ContainsFunc(d.Items, func(item spec.Item) bool { return api.IsCancelled(item.Failure.Why) }) {
+		e.Code = api.EventRefused
 	}
 	return e
 }
@@ -103,12 +112,15 @@ func describeApp(old spec.App, now *spec.Cluster, name string) api.Event {
 	case refused.Refused != "" && (old.Release == app.Newest || old.Newest != app.Newest):
 		e.Text = fmt.Sprintf("release %d of %s was refused%s: %s", app.Newest, name, strings.TrimSuffix(" on "+refused.Node, " on "),
 			refused.Refused)
-		e.Severity = api.SeverityWarning
+		if e.Severity = api.SeverityWarning; !api.IsCancelled(refused.Refused) {
+			e.Code = api.EventRefused
+		}
 	case app.Stopped && !old.Stopped:
 		e.Text = name + " was stopped"
 	case app.Release != old.Release || app.Created != old.Created:
 		e.ID, e.Text = fmt.Sprintf("release/%.8s/%d/%d", now.ID, app.Created, app.Release),
 			fmt.Sprintf("%s gets release %d", name, app.Release)
+		e.Code, e.Release = api.EventReleased, app.Release
 	case old.Stopped && !app.Stopped:
 		e.Text = name + " was started"
 	}
@@ -152,14 +164,12 @@ func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
 	return e
 }
 
-const wasReplaced = " was replaced: "
-
 // DescribeExit returns an event without a text for a worker that was stopped as an operator has asked.
 func DescribeExit(x supervisor.Exit, node string) api.Event {
 	e, worker := api.Event{Kind: "worker", App: x.App, Severity: api.SeverityWarning}, fmt.Sprintf("%s/%d on %s", x.App, x.Slot, node)
 	switch {
 	case x.Cause.Replaced != "":
-		e.Text = worker + wasReplaced + x.Cause.Replaced
+		e.Code, e.Text = api.EventReplaced, worker+" was replaced: "+x.Cause.Replaced
 	case x.Cause.Finished:
 		e.Kind, e.Severity = "job", ""
 		e.Text = worker + " has run: " + x.Reason
@@ -191,7 +201,7 @@ func describeMembers(before, now map[string]mesh.Member, self string, wasStoppin
 		case m.Status == mesh.Failed && m.IsTemporary():
 			e.Text = "the temporary server " + name + " is gone"
 		case m.Status == mesh.Failed && wasStopping(m):
-			e.Text, e.Severity = name+" has stopped", api.SeverityWarning
+			e.Text = name + " has stopped"
 		case m.Status == mesh.Failed:
 			e.Text, e.Severity = self+" has lost contact with "+name, api.SeverityCritical
 		case old.Status == mesh.Failed && m.Status.Up():

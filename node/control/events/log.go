@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"meshnode/node/api"
 	"meshnode/store/wholefile"
@@ -35,8 +34,8 @@ func groupOf(e api.Event) group {
 	if e.Kind == api.EventResolved {
 		return group{e.App, api.EventFinding}
 	}
-	if e.Kind == "worker" && strings.Contains(e.Text, wasReplaced) { // crashes must not displace the reason
-		return group{e.App, wasReplaced}
+	if e.Code == api.EventReplaced { // crashes must not displace the reason
+		return group{e.App, e.Code}
 	}
 	return group{e.App, e.Kind}
 }
@@ -77,7 +76,7 @@ func (l *Log) Add(e api.Event) bool {
 	if e.ID == "" || l.ids[e.ID] {
 		return false
 	}
-	if len(e.Text) > maxText {
+	if e = api.CompleteOldEvent(e); len(e.Text) > maxText {
 		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "..."
 	}
 	l.last++
@@ -140,24 +139,13 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 	}
 	out, seen := []api.Event{}, make(map[group]bool)
 	all = keepNewest(all, len(all))
-	for i, e := range slices.Backward(all) {
-		if repeatsServerEvent(e, all[:i]) {
-			continue
-		}
+	for _, e := range slices.Backward(all) {
 		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[groupOf(e)] {
 			out, seen[groupOf(e)] = append(out, e), e.Repeats()
 		}
 	}
 	slices.Reverse(out)
 	return out
-}
-
-// repeatsServerEvent reports whether e is the finding about a server whose stop an event of the last minute has told of.
-func repeatsServerEvent(e api.Event, earlier []api.Event) bool {
-	finding := api.ParseKey(e.Finding)
-	return e.Kind == api.EventFinding && finding.Code == api.FindingServer && slices.ContainsFunc(earlier, func(other api.Event) bool {
-		return other.Kind == "server" && e.Time.Sub(other.Time) < time.Minute && other.Text == finding.Subject+" has stopped"
-	})
 }
 
 // keepNewest returns so many events, each once with its earliest time, the oldest first.

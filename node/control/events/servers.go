@@ -40,3 +40,13 @@ func (l *Log) wasStopping(m mesh.Member) bool {
 	defer l.mu.Unlock()
 	return l.ids[stopID(m)]
 }
+
+// ListStopped returns the permanent servers whose last run has announced its stop.
+func (r *Recorder) ListStopped() (names []string) {
+	for name, m := range r.cluster.Members() {
+		if !m.IsTemporary() && r.wasStopping(m) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/balancer/stats"
 	"meshnode/node/api"
@@ -16,7 +19,8 @@ import (
 // minShare is the share of an app's requests in the whole cluster that must be slow. One server with a few requests is not enough.
 const minShare = 0.1
 
-const dependencyRemedy = "look there first, at its load and at what the app asks of it; more workers would not help"
+// outageShare is the share of failed requests from which the whole app is down, and no single route is to blame.
+const outageShare = 0.5
 
 // Summarize returns an app's requests on all servers, or nil if none has counted any.
 func Summarize(servers map[string]api.LocalStatus, app string) *api.Traffic {
@@ -47,7 +51,7 @@ func Summarize(servers map[string]api.LocalStatus, app string) *api.Traffic {
 type spread struct {
 	api.Episode
 	requests, hit float64 // of all servers, and those among them that are affected
-	nodes         []string
+	nodes, routes []string
 	spared        bool // a server with requests is not affected
 }
 
@@ -72,15 +76,26 @@ func (s *spread) where() string {
 
 // FindProblems returns whether an app is slow and whether it fails, each once for the cluster.
 func FindProblems(servers map[string]api.LocalStatus, app api.AppStatus, now time.Time) (out []api.Warning) {
-	if s, worst := mergeSlowness(servers, app.App); s.share() >= minShare && app.Ready > 0 { // without workers it is not slow, but away
-		out = append(out, describeSlowness(app.App, s, worst))
-		out[0].Since = now.Add(-s.Age)
+	var all []stats.Route
+	for _, l := range servers {
+		all = append(all, l.Traffic[app.App].Routes...)
 	}
-	if s, cause := mergeFailures(servers, app.App); s.share() >= failingShare/2 {
+	routes := sumRoutes(all, app.Release)
+	if s, worst := mergeSlowness(servers, app.App); s.share() >= minShare && app.Ready > 0 { // without workers it is not slow, but away
+		s.routes = nameRoutes(routes, func(t *stats.Timed) uint64 { return t.Durations.CountFrom(stats.BucketOf(worst.Takes * 2 / 5)) })
+		out = append(out, describeSlowness(app.App, s, worst))
+		out[0].Since, out[0].Routes = now.Add(-s.Age), s.routes
+	}
+	s, cause := mergeFailures(servers, app.App)
+	if s.share() >= failingShare/2 {
+		s.routes = nameRoutes(routes, func(t *stats.Timed) uint64 { return t.Failed })
 		out = append(out, describeFailures(app.App, s, cause))
 		out[len(out)-1].Since = now.Add(-s.Age)
 	}
-	return out
+	if s.share() < outageShare {
+		out = append(out, findFailingRoutes(app.App, routes)...)
+	}
+	return append(out, findWorseRelease(app, routes)...)
 }
 
 func mergeSlowness(servers map[string]api.LocalStatus, app string) (s *spread, worst api.Slowness) {
@@ -147,8 +162,7 @@ func agreeOnCause(all []api.SlowCause) api.SlowCause {
 }
 
 func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
-	w, word, cause := api.Warning{Code: api.FindingSlow, App: app, Requests: s.Affected, Cause: worst.Cause.Kind}, api.Word(app),
-		worst.Cause
+	cause := worst.Cause
 	takes := "about " + api.FormatLatency(worst.Takes)
 	if worst.Takes > stats.OverdueTime {
 		takes = "more than 4 s"
@@ -163,41 +177,32 @@ func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
 	} else if cause.Delay > 2*stats.OverdueTime {
 		delay = ", which has not responded for " + api.FormatLatency(cause.Delay/2)
 	}
-	w.What = fmt.Sprintf("%s is slow%s: %.0f %% of its requests take %s, and %s", app, state, 100*s.share(), takes, usual)
-	if worst.Takes >= time.Second && s.share() >= 0.5 {
-		w.Severity = api.SeverityCritical
+	kind, detail := cmp.Or(slowKinds[cause.Kind], findings.Slow), cause.Node
+	if cause.Kind == api.CauseDependency {
+		detail = nameAddress(cause) + delay
 	}
-	switch cause.Kind {
-	case api.CauseDependency:
-		w.What += "; its workers wait for " + nameAddress(cause) + delay
-		w.Remedy = dependencyRemedy
-	case api.CauseCPU:
-		w.What += "; its workers are CPU-bound"
-		w.Remedy = fmt.Sprintf("if a deploy has caused it: meshnode rollback %s; else add workers where cores are free, or a server", word)
-	case api.CauseQueue:
-		w.What += "; requests wait for a free worker"
-		w.Remedy = fmt.Sprintf("raise max_connections if the workers have CPU left, else: meshnode scale %s +1", word)
-	case api.CauseClients:
-		w.What += "; its clients send or read slowly"
-		w.Remedy = "look at the server's network, and at the size of the responses"
-	case api.CauseNeighbours:
-		w.What += "; other programs use the CPU of " + cause.Node
-		w.Remedy = "find them there with top, and stop or limit them; meshnode list shows whether it is another app"
-	default:
-		w.Remedy = fmt.Sprintf("the cause is not clear; see what has changed: meshnode events; and: meshnode logs %s", word)
+	w := kind.New(findings.About{App: app, Requests: s.Affected}, state, math.Round(100*s.share()), takes, usual, detail)
+	if w.Cause = cause.Kind; len(s.routes) > 0 {
+		w.What += "; most are " + strings.Join(s.routes, ", ")
+	}
+	if worst.Takes >= time.Second && s.share() >= outageShare {
+		w.Severity = api.SeverityCritical
 	}
 	return w
 }
 
+var slowKinds = map[string]findings.Kind{api.CauseDependency: findings.SlowDependency, api.CauseCPU: findings.SlowCPU,
+	api.CauseQueue: findings.SlowQueue, api.CauseClients: findings.SlowClients, api.CauseNeighbours: findings.SlowNeighbours}
+
 // ExplainHungWorkers names the dependency that an app waits for. A worker that takes one request at a time accepts nothing meanwhile.
-func ExplainHungWorkers(findings []api.Warning, servers map[string]api.LocalStatus) {
-	for i, w := range findings {
+func ExplainHungWorkers(all []api.Warning, servers map[string]api.LocalStatus) {
+	for i, w := range all {
 		if w.Code != api.FindingWorkerHung {
 			continue
 		}
 		if _, worst := mergeSlowness(servers, w.App); worst.Cause.Kind == api.CauseDependency && !worst.Recovering {
-			findings[i].What += "; the app's workers wait for " + nameAddress(worst.Cause)
-			findings[i].Remedy = dependencyRemedy
+			all[i].What += "; the app's workers wait for " + nameAddress(worst.Cause)
+			all[i].Remedy = findings.SlowDependency.Remedy
 		}
 	}
 }
@@ -215,13 +220,14 @@ func nameAddress(cause api.SlowCause) string {
 }
 
 func describeFailures(app string, s *spread, cause string) api.Warning {
-	w := api.Warning{Code: api.FindingFailing, App: app, Requests: s.Affected, Remedy: "see: meshnode logs " + api.Word(app),
-		What: fmt.Sprintf("%s fails%s: %.0f %% of its requests get a 5xx status", app, s.where(), 100*s.share())}
+	about, percent := findings.About{App: app, Requests: s.Affected}, math.Round(100*s.share())
+	w := findings.Failing.New(about, s.where(), percent)
 	if cause != "" {
-		w.What += ", mostly from meshnode, with the cause " + cause
-		w.Remedy = "see: meshnode describe " + api.Word(app) + "; the manual's page Troubleshooting explains each cause"
+		w = findings.FailingInNode.New(about, s.where(), percent, cause)
+	} else if len(s.routes) > 0 {
+		w = findings.FailingRoutes.New(about, s.where(), percent, strings.Join(s.routes, ", "), api.Word(s.routes[0]))
 	}
-	if s.share() >= 0.5 {
+	if w.Routes = s.routes; s.share() >= outageShare {
 		w.Severity = api.SeverityCritical
 	}
 	return w

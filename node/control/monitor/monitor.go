@@ -38,7 +38,8 @@ type Options struct {
 	Cluster *cluster.View
 	Plane   *dataplane.Plane
 	Sampler *load.Sampler
-	Cores   int // that workers may use
+	Cores   int    // that workers may use
+	Folder  string // the data folder; empty = the history is not saved
 	// Changed is called when an app has begun or ceased to be slow or to fail. It does not block.
 	Changed func()
 }
@@ -52,6 +53,8 @@ type Monitor struct {
 	mu         sync.Mutex // guards all below
 	history    *history.History
 	apps       map[string]*appState
+	counters   map[string]*stats.Counter
+	steps      int
 	diagnosing int
 	unkept     uint64
 }
@@ -86,6 +89,10 @@ func New(o Options) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var diagnoses sync.WaitGroup
 	defer diagnoses.Wait()
+	if m.o.Folder != "" {
+		m.loadHistory()
+		diagnoses.Go(func() { m.keepHistorySaved(ctx) })
+	}
 	select {
 	case <-ctx.Done():
 		return
@@ -130,6 +137,8 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 	for name, bytes := range memory {
 		m.history.AddMemory(name, bytes)
 	}
+	m.counters = counters
+	m.advanceRoutes()
 	suspects := make(map[string]slowness.Verdict)
 	for name, counter := range counters {
 		recent, a := counter.TakeRecent(), m.apps[name]
@@ -311,7 +320,7 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 		}
 		steps := m.history.Last(name, shownSteps)
 		t := api.LocalTraffic{Recent: sumOf(steps), Seconds: float64(len(steps)) * history.Step.Seconds(),
-			Causes:      a.counter.Totals().Causes,
+			Causes: a.counter.Totals().Causes, Troubled: a.listTroubled(),
 			FailedSteps: failedSteps(a.whileRunning(steps))}
 		if n := a.detector.SlowSteps(); n > 0 {
 			t.Slow = &api.Slowness{Episode: api.Episode{Age: time.Duration(n) * history.Step, Affected: a.affected, Share: a.verdict.Share},
@@ -322,6 +331,7 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 		}
 		out[name] = t
 	}
+	m.addWorkerOnlyApps(out, scope)
 	return out
 }
 
@@ -333,11 +343,13 @@ func (m *Monitor) Unkept() uint64 {
 }
 
 // Routes are the operations that this package answers for operators.
-func (m *Monitor) Routes() []api.Route { return []api.Route{api.OpHistory.By(m.gatherHistory)} }
+func (m *Monitor) Routes() []api.Route {
+	return []api.Route{api.OpHistory.By(m.gatherHistory), api.OpRoutes.By(m.gatherRoutes)}
+}
 
 // PeerRoutes are those for other servers.
 func (m *Monitor) PeerRoutes() []api.Route {
-	return []api.Route{api.OpLocalHistory.By(m.readHistory), api.OpInspect.By(m.inspector.inspect)}
+	return []api.Route{api.OpLocalHistory.By(m.readHistory), api.OpInspect.By(m.inspector.inspect), api.OpLocalRoutes.By(m.readRoutes)}
 }
 
 func (m *Monitor) readHistory(_ context.Context, _ api.Request, q api.HistoryQuery) ([]api.LocalStep, error) {

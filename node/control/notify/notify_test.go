@@ -2,11 +2,11 @@ package notify
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -197,18 +197,20 @@ func TestTextOfAppsStaysText(t *testing.T) {
 	c := Change{Event: started, Text: "<!channel> @everyone [a](b) & " + strings.Repeat("ü", 3000),
 		Finding: api.Warning{Severity: "critical"}}
 	for address, want := range map[string]string{
-		"https://hooks.slack.com/services/T0/B0/X":        `"text":"CRITICAL: &lt;!channel&gt; @everyone [a](b) &amp; `,
-		"https://discord.com/api/webhooks/123/abc?wait=1": `{"parse":[]},"content":"CRITICAL: \\<!channel\\> @everyone \\[a\\](b)`,
-		"https://example.com/hook":                        `{"event":"started","text":"<!channel>`,
+		"https://hooks.slack.com/services/T0/B0/X":         `"text":"CRITICAL: &lt;!channel&gt; @everyone [a](b) &amp; `,
+		"https://discord.com/api/webhooks/123/abc?wait=1":  `{"parse":[]},"content":"CRITICAL: \\<!channel\\> @everyone \\[a\\](b)`,
+		"https://chat.googleapis.com/v1/spaces/A/messages": `{"text":"CRITICAL: ‹!channel› `,
+		"https://a.test/triggers/manual/paths/invoke":      `{"attachments":[{"content":{"body":[{"inlines":[{"text":"CRITICAL: <`,
+		"https://ntfy.sh/topic":                            "CRITICAL: <!channel>",
+		"https://example.com/hook":                         `{"event":"started","text":"<!channel>`,
 	} {
 		to, _ := url.Parse(address)
-		var text strings.Builder
-		encoder := json.NewEncoder(&text)
-		encoder.SetEscapeHTML(false)
-		if err := encoder.Encode(formatMessage(to, c)); err != nil || !strings.Contains(text.String(), want) {
-			t.Errorf("%s: %.200s, %v", address, &text, err)
+		body, err := encodeMessage(detectFormat(to), c, http.Header{})
+		text := strings.NewReplacer(`\u003c`, "<", `\u003e`, ">", `\u0026`, "&").Replace(string(body))
+		if err != nil || !strings.Contains(text, want) || to.Host == "ntfy.sh" && len(body) > 4096 {
+			t.Errorf("%s: %.200s, %v", address, text, err)
 		}
-		if strings.Contains(address, "discord") && strings.Count(text.String(), "ü") > maxMessage {
+		if strings.Contains(address, "discord") && strings.Count(text, "ü") > maxMessage {
 			t.Error("the message is too long for Discord")
 		}
 	}
@@ -260,5 +262,19 @@ func TestFindingOfAnAppEndsUnlessItsServerIsSilent(t *testing.T) {
 		{Subject: "a", Severity: api.SeverityCritical}}}
 	if hasBecomeWorse(api.Warning{App: "api"}, worse) || hasBecomeWorse(api.Warning{Subject: "b"}, worse) {
 		t.Error("a finding about something else holds back the end")
+	}
+}
+
+func TestWarningThatTurnsCriticalIsSentAgain(t *testing.T) {
+	all, now := make(tracker), time.Now()
+	var sent []string
+	for _, severity := range []string{"warning", "warning", "critical", "warning", "critical"} {
+		status := api.Status{Quorum: true, Warnings: []api.Warning{{Code: "failing", Severity: severity, Since: now.Add(-time.Minute)}}}
+		for _, c := range all.update(status, nil, now) {
+			sent = append(sent, c.Finding.Severity)
+		}
+	}
+	if !slices.Equal(sent, []string{"warning", "critical"}) {
+		t.Errorf("sent %q", sent)
 	}
 }

@@ -3,8 +3,9 @@ package notify
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
 )
@@ -14,7 +15,7 @@ const settleTime = 9 * time.Second
 
 // Change is the beginning or the end of a finding.
 type Change struct {
-	Event   string      `json:"event"` // "started" or "resolved"
+	Event   string      `json:"event"` // one of the constants below
 	Text    string      `json:"text"`
 	Cluster string      `json:"cluster"`
 	Finding api.Warning `json:"finding"`
@@ -23,6 +24,7 @@ type Change struct {
 const (
 	started  = "started"
 	resolved = "resolved"
+	happened = "happened" // it has no end
 )
 
 type tracked struct {
@@ -55,7 +57,8 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 		if cutOff && w.Code != api.FindingMajority {
 			f.doubted = now
 		}
-		if !f.told && isWorthTelling(w) && min(now.Sub(w.Since), now.Sub(f.doubted)) >= settleTime {
+		hasTurnedCritical := w.Severity == api.SeverityCritical && f.first.Severity != w.Severity
+		if (!f.told || hasTurnedCritical) && isWorthTelling(w) && min(now.Sub(w.Since), now.Sub(f.doubted)) >= settleTime {
 			f.told, f.first = true, w
 			changes = append(changes, f.describeStart(status.Cluster))
 		}
@@ -111,7 +114,7 @@ func isHidden(w api.Warning, status api.Status, isVoter func(node string) bool) 
 	for _, m := range status.Members {
 		listed = listed || m.Node == w.Subject
 		if silent := m.Uptime == 0 && m.Status != "left"; silent && (m.Node == w.Subject || w.App != "" && (m.Status != "failed" ||
-			w.Code == "app_failed" && strings.Contains(w.What, " on "+m.Node+":"))) {
+			w.Code == findings.AppFailed.Code && slices.Equal(w.Nodes, []string{m.Node}))) {
 			return true
 		}
 	}
@@ -153,7 +156,7 @@ func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
 		switch f := t[key]; {
 		case e.Kind == api.EventFinding && (f == nil || !f.told):
 			w := api.ParseKey(key)
-			w.What, w.Severity, w.Since = e.Text, e.Severity, e.Time
+			w.What, w.Severity, w.Since, w.Nodes = e.Text, e.Severity, e.Time, e.Nodes
 			t[key] = &tracked{Warning: w, told: true, first: w}
 		case e.Kind == api.EventResolved && f != nil && f.told:
 			delete(t, key)
@@ -163,10 +166,10 @@ func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
 }
 
 // beginAfterLastEnd keeps a finding from reaching back into the one before. One server may have stayed slow between the two.
-func beginAfterLastEnd(findings []api.Warning, last map[string]api.Event, now time.Time) {
-	for i, w := range findings {
+func beginAfterLastEnd(all []api.Warning, last map[string]api.Event, now time.Time) {
+	for i, w := range all {
 		if end := last[w.Key()]; end.Kind == api.EventResolved && w.Since.Before(end.Time) {
-			findings[i].Since = now.Add(-max(now.Sub(end.Time), 0))
+			all[i].Since = now.Add(-max(now.Sub(end.Time), 0))
 		}
 	}
 }

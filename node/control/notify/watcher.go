@@ -1,11 +1,14 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"meshnode/node/api/findings"
 
 	"meshnode/mesh"
 	"meshnode/node/api"
@@ -38,9 +41,10 @@ type Options struct {
 
 // Watcher follows the findings while its server is the first by name. A leader would not do: the loss of the majority must be told too.
 type Watcher struct {
-	o       Options
-	webhook *webhook
-	target  spec.Secret // at the last look
+	o        Options
+	webhook  *webhook
+	target   spec.Secret     // at the last look
+	refusals map[string]bool // the IDs of such events at the last look
 
 	mu       sync.Mutex // guards all below
 	wasFirst bool
@@ -56,6 +60,7 @@ func New(o Options) *Watcher {
 		}
 		return "", nil
 	})
+	w.webhook.format = func() string { return o.Cluster.State().Setting(spec.SettingNotifyFormat) }
 	w.webhook.isOver = func(ctx context.Context, key string) bool { // another server may have told the end
 		all, _ := o.Events.Gather(ctx, api.Request{}, api.EventQuery{Lines: api.MaxEvents}) // it has no error
 		return findLastEvents(all)[key].Kind == api.EventResolved
@@ -69,6 +74,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer sending.Wait()
 	sending.Go(func() { w.webhook.run(ctx) })
 	w.target = w.o.Cluster.State().Secrets[spec.NotifySecret]
+	w.sendRefusals("")
 	for pause, most := startTime, time.Duration(0); sleep(ctx, pause); {
 		select {
 		case <-ctx.Done():
@@ -116,6 +122,7 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 		secrets, _ := w.o.AppSecrets(w.o.Cluster.State().Apps.Named(f.App)) // one that cannot be opened has reached no worker
 		status.Warnings[i].What = HideSecrets(f.What, secrets)
 	}
+	w.sendRefusals(status.Cluster)
 	w.mu.Lock()
 	unsure := first && (!w.wasFirst || w.findings.isBusy() || w.findings.hasUntold(status))
 	w.wasFirst = first
@@ -132,7 +139,7 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 	last := w.findings.resume(w.o.Events.List(all))
 	beginAfterLastEnd(status.Warnings, last, time.Now())
 	for _, f := range w.findings {
-		if newTarget && f.told && f.gone.IsZero() && f.Code != codeFailing { // else it would hear of an end without a beginning
+		if newTarget && f.told && f.gone.IsZero() && f.Code != findings.NotifyFailing.Code { // an end needs a beginning
 			w.webhook.enqueue(f.describeStart(status.Cluster))
 		}
 	}
@@ -142,14 +149,46 @@ func (w *Watcher) look(ctx context.Context) (busy bool) {
 			e.Time = before.Add(time.Millisecond)
 		}
 		if c.Event == started {
-			e.Kind, e.Severity = api.EventFinding, c.Finding.Severity
+			e.Kind, e.Severity, e.Nodes = api.EventFinding, c.Finding.Severity, c.Finding.Nodes
 		}
 		w.o.Events.Record(e)
-		if c.Finding.Code != codeFailing {
+		if c.Finding.Code != findings.NotifyFailing.Code {
 			w.webhook.enqueue(c)
 		}
 	}
 	return w.findings.isBusy()
+}
+
+// sendRefusals sends the refused deploys that are new since the last look. Without a cluster, it only notes them.
+func (w *Watcher) sendRefusals(cluster string) {
+	seen := make(map[string]bool)
+	for _, e := range w.o.Events.List(api.EventQuery{Lines: api.MaxEvents, Since: time.Now().Add(-4 * calmEvery)}) {
+		if e.Code != api.EventRefused {
+			continue
+		}
+		if seen[e.ID] = true; !w.refusals[e.ID] && cluster != "" {
+			w.webhook.enqueue(describeOnce(findings.DeployRefused.New(findings.App(e.App), e.Text), cluster))
+		}
+	}
+	w.refusals = seen
+}
+
+func describeOnce(w api.Warning, cluster string) Change {
+	w.Template, w.Since = "", time.Now().UTC().Truncate(time.Second)
+	return Change{happened, w.What, cluster, w}
+}
+
+// SendTest sends one message at once, and returns the receiver's response.
+func (w *Watcher) SendTest(ctx context.Context, _ api.Request, _ api.None) (api.WebhookResponse, error) {
+	target, err := w.webhook.target()
+	if err != nil || target == "" {
+		return api.WebhookResponse{}, cmp.Or[error](err, api.Errorf(api.CodeNotFound, "", "no webhook is set"))
+	}
+	response, _, err := w.webhook.post(ctx, target, describeOnce(findings.NotifyTest.New(findings.About{}), w.o.Cluster.State().ID))
+	if err != nil {
+		response.Error = err.Error()
+	}
+	return response, nil
 }
 
 // isVoter goes by the identities of servers, which begin with their names.
@@ -169,16 +208,13 @@ func (w *Watcher) FirstSeen() map[string]time.Time {
 	return out
 }
 
-const codeFailing = "notify_failing"
-
 // Warnings say that the last message has not arrived.
 func (w *Watcher) Warnings() []api.Warning {
 	failure := w.webhook.failure.Load()
 	if failure == nil || w.o.Cluster.State().Secrets[spec.NotifySecret].Text == "" {
 		return nil
 	}
-	return []api.Warning{{Code: codeFailing, What: "a notification from " + w.o.Cluster.Node + " has not arrived: " + *failure,
-		Remedy: "check the webhook and this server's way to it, then set it again: meshnode set notify=<url>"}}
+	return []api.Warning{findings.NotifyFailing.New(findings.Subject(w.o.Cluster.Node), *failure)}
 }
 
 // Lost is the number of messages that were given up, or found the queue full.

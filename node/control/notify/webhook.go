@@ -2,21 +2,21 @@ package notify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"meshnode/node/api"
 )
 
 const (
@@ -33,6 +33,7 @@ const (
 // webhook sends messages one after the other, so that an end never overtakes its beginning.
 type webhook struct {
 	target  func() (string, error) // empty = there is none
+	format  func() string          // empty = by the URL
 	isOver  func(ctx context.Context, key string) bool
 	untold  map[string]bool // findings whose beginning has not arrived; only run uses it
 	client  *http.Client
@@ -43,7 +44,7 @@ type webhook struct {
 
 func newWebhook(target func() (string, error)) *webhook {
 	return &webhook{target: target, isOver: func(context.Context, string) bool { return false }, untold: make(map[string]bool),
-		queue: make(chan Change, maxQueued), client: &http.Client{Timeout: requestTime,
+		format: func() string { return "" }, queue: make(chan Change, maxQueued), client: &http.Client{Timeout: requestTime,
 			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
 			// A redirected POST would become a GET, and look delivered.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
@@ -89,7 +90,7 @@ func (w *webhook) deliver(ctx context.Context, c Change) {
 		}
 		var pause time.Duration
 		if err == nil {
-			pause, err = w.post(ctx, target, c)
+			_, pause, err = w.post(ctx, target, c)
 		}
 		if err == nil {
 			w.failure.Store(nil)
@@ -115,33 +116,35 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // post makes one attempt. After an error, pause is what the receiver has asked for, and negative if another attempt is useless.
-func (w *webhook) post(ctx context.Context, target string, c Change) (pause time.Duration, err error) {
+func (w *webhook) post(ctx context.Context, target string, c Change) (got api.WebhookResponse, pause time.Duration, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, nil)
 	if err != nil {
-		return -1, errors.New("its URL is not valid")
+		return got, -1, errors.New("its URL is not valid")
 	}
-	body, err := json.Marshal(formatMessage(request.URL, c))
+	got.Format = cmp.Or(w.format(), detectFormat(request.URL))
+	body, err := encodeMessage(got.Format, c, request.Header)
 	if err != nil {
-		return -1, err
+		return got, -1, err
 	}
 	request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "meshnode")
 	response, err := w.client.Do(request)
 	if err != nil {
-		return 0, describeFailure(err)
+		return got, 0, describeFailure(err)
 	}
-	response.Body.Close()
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 200)) // the status decides
+	got.Status, got.Body = response.StatusCode, strings.Join(strings.Fields(string(text)), " ")
 	switch code := response.StatusCode; {
 	case code < 300:
-		return 0, nil
+		return got, 0, nil
 	case code < 500 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout:
 		pause = -1
 	default:
 		seconds, _ := strconv.ParseFloat(response.Header.Get("Retry-After"), 64) // without it, the pauses double
 		pause = time.Duration(min(max(seconds, 0), maxPause.Seconds()) * float64(time.Second))
 	}
-	return pause, fmt.Errorf("the webhook has responded with status %d", response.StatusCode)
+	return got, pause, fmt.Errorf("the webhook has responded with status %d", response.StatusCode)
 }
 
 // describeFailure leaves out the host, which may be the secret part of the URL.
@@ -154,29 +157,4 @@ func describeFailure(err error) error {
 		return fmt.Errorf("the webhook has not responded within %s", requestTime)
 	}
 	return errors.New("the connection to the webhook has failed, or its certificate is not trusted")
-}
-
-var (
-	discordPath     = regexp.MustCompile(`^/api(/v\d+)?/webhooks/\d+/[^/]+/?$`)
-	discordMarkdown = regexp.MustCompile("[\\\\*_~|`<>\\[\\]#]")
-)
-
-// maxMessage is what Discord takes, in characters.
-const maxMessage = 2000
-
-// formatMessage chooses the format by the path. What an app has printed neither mentions anybody nor becomes a link with another text.
-func formatMessage(to *url.URL, c Change) any {
-	text := "Resolved, " + c.Text
-	if c.Event == started {
-		text = strings.ToUpper(c.Finding.Severity) + ": " + c.Text + strings.TrimSuffix("\n"+c.Finding.Remedy, "\n")
-	}
-	switch {
-	case strings.HasPrefix(to.Path, "/services/"):
-		return map[string]any{"text": strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text), "mrkdwn": false}
-	case discordPath.MatchString(to.Path):
-		escaped := []rune(discordMarkdown.ReplaceAllString(text, `\$0`))
-		return map[string]any{"content": string(escaped[:min(len(escaped), maxMessage)]),
-			"allowed_mentions": map[string]any{"parse": []string{}}}
-	}
-	return c
 }

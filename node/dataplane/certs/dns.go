@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"meshnode/node/host/dns"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,9 +63,7 @@ func (t *Terminator) hookWarnings(c *spec.Cluster) []api.Warning {
 		return nil
 	}
 	if err := unix.Access(h.command[0], unix.X_OK); err != nil {
-		return []api.Warning{{Code: "dns_hook",
-			What:   fmt.Sprintf("%s cannot run %s (%s): %v", h.node, h.command[0], spec.SettingDNSHook, err),
-			Remedy: "install the program on every server, executable for the node's user"}}
+		return []api.Warning{findings.DNSHookMissing.New(findings.Subject(h.node), h.command[0], err)}
 	}
 	return nil
 }

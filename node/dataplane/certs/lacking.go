@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"github.com/mholt/acmez/v3/acme"
 
 	"meshnode/node/api"
@@ -142,9 +144,8 @@ func (t *Terminator) Warnings() []api.Warning {
 	}
 	known, _ := t.read(c)
 	for _, l := range t.lacking(c, known) {
-		if l.Error != beingOrdered {
-			out = append(out, api.Warning{Code: "certificate_missing", Subject: l.Name,
-				What: fmt.Sprintf("%s has no certificate: %s", l.Name, l.Error), Remedy: "see: meshnode cert list"})
+		if l.Source != api.CertificateACME || t.failure(c, l.Name) != "" {
+			out = append(out, findings.CertificateMissing.New(findings.Subject(l.Name), l.Error))
 		}
 	}
 	now, ordered := tableOf(c, known), hostsOf(c)
@@ -154,15 +155,16 @@ func (t *Terminator) Warnings() []api.Warning {
 		}
 		leaf := k.cert.Leaf
 		if life := leaf.NotAfter.Sub(leaf.NotBefore); time.Until(leaf.NotAfter) < min(soon, life/4) {
-			remedy := "import another: meshnode cert import"
-			if !k.imported() {
-				remedy = cmp.Or(t.failure(c, k.names[0]), "it is renewed by itself as long as an app names the host")
-				if !k.of(c) && ordered[k.names[0]] == 0 {
-					remedy = "the present CA gives none for such a name, see meshnode set; import one: meshnode cert import"
-				}
+			kind, why := findings.CertificateExpiring, t.failure(c, k.names[0])
+			switch {
+			case k.imported():
+				kind = findings.ImportExpiring
+			case !k.of(c) && ordered[k.names[0]] == 0:
+				kind = findings.NotRenewable
+			case why != "":
+				kind = findings.RenewalFailing
 			}
-			out = append(out, api.Warning{Code: "certificate_expiring", Subject: k.names[0],
-				What: fmt.Sprintf("the certificate of %s expires at %s", k.names[0], leaf.NotAfter.UTC().Format(minute)), Remedy: remedy})
+			out = append(out, kind.New(findings.Subject(k.names[0]), leaf.NotAfter.UTC().Format(minute), why))
 		}
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/supervisor/serves"
+	"meshnode/store/spec"
 )
 
 // Ranks of a claim. Between two claims of one epoch the higher rank wins.
@@ -113,7 +114,8 @@ func (a *Arbiter) confirmWinner(r round, begun time.Time) error {
 }
 
 func conflictError(winner string) error {
-	return errors.New(api.ConflictPrefix + "it calls itself the primary, but clients were given to " + winner)
+	return serves.WithCause(spec.StandbyConflict,
+		errors.New("it calls itself the primary, but clients were given to "+winner))
 }
 
 func (a *Arbiter) nextRank(status serves.Status, role serves.Role, now time.Time) int {
@@ -162,7 +164,8 @@ func (a *Arbiter) compare(r round) error {
 		return nil
 	case order == 0:
 		a.confirmed = time.Now() // both keep their ranks, so that chance does not decide
-		return errors.New(api.ConflictPrefix + rival.Node + " calls itself the primary too, and nothing tells which one is right")
+		return serves.WithCause(spec.StandbyConflict,
+			errors.New(rival.Node+" calls itself the primary too, and nothing tells which one is right"))
 	case a.lostSince.IsZero():
 		a.lostSince = time.Now()
 	}

@@ -18,13 +18,14 @@ const (
 
 // Query says which lines are wanted.
 type Query struct {
-	Apps   []string // Apps are the wanted apps; none = all.
-	Worker string   // Worker is a slot's number; "" = all.
-	Stream string   // Stream is one of the streams; "" = what workers print.
-	Lines  int      // Lines is how many of the past are wanted at most, the newest.
-	Since  time.Time
-	Grep   *regexp.Regexp // Grep picks lines by their text; nil = all.
-	Follow bool           // Follow goes on with new lines until the context ends.
+	Apps         []string // Apps are the wanted apps; none = all.
+	Worker       string   // Worker is a slot's number; "" = all.
+	Stream       string   // Stream is one of the streams; "" = what workers print.
+	Lines        int      // Lines is how many of the past are wanted at most, the newest.
+	Since, Until time.Time
+	Around       int            // Around is how many lines of its stream come before and after each match of the past.
+	Grep         *regexp.Regexp // Grep picks lines by their text; nil = all.
+	Follow       bool           // Follow goes on with new lines until the context ends.
 	// Progress is called now and then while the past is searched; its error ends the search. It may be nil.
 	Progress func(Progress) error
 }
@@ -43,6 +44,9 @@ func (q Query) picks(text string) bool {
 func (b *Book) Read(ctx context.Context, q Query, emit func(Line) error) error {
 	var f *Follower
 	until := int64(1<<63 - 1)
+	if !q.Until.IsZero() {
+		until = q.Until.UnixMicro()
+	}
 	if q.Follow {
 		f, until = b.hub.follow(q, b.stamp)
 		defer f.Close()
@@ -106,7 +110,7 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 	for _, s := range sources {
 		run.Total += s.size()
 	}
-	bytes := 0
+	bytes, around := 0, surroundings{}
 	for len(run.Found) < q.Lines && bytes < queryBytes {
 		s, err := newest(sources, run)
 		if err != nil {
@@ -115,16 +119,20 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 		if s == nil || !q.Since.IsZero() && s.head.Time.Before(q.Since) {
 			break
 		}
-		if l := s.head; l.Time.UnixMicro() <= until && q.picks(l.Text) {
-			run.Found = append(run.Found, l)
-			bytes += len(l.Text) + 64
+		if s.head.Time.UnixMicro() <= until {
+			for _, l := range around.choose(s, q) {
+				run.Found = append(run.Found, l)
+				bytes += len(l.Text) + 64
+			}
 		}
 		s.read = false
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 	}
-	slices.Reverse(run.Found)
+	if slices.Reverse(run.Found); q.Around > 0 {
+		slices.SortStableFunc(run.Found, func(a, b Line) int { return a.Time.Compare(b.Time) })
+	}
 	return run.Found, nil
 }
 

@@ -25,6 +25,9 @@ type search struct {
 }
 
 func newSearch(ctx context.Context, q Query) *search {
+	if q.Around > 0 { // every line may be needed
+		q.Grep = nil
+	}
 	return &search{filter: newFilter(q.Grep), ended: ctx.Err, report: q.Progress, reported: time.Now()}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"meshnode/store/spec"
 )
 
 // Check returns nil if the worker accepts connections now. An error is a certain no, unless it is one of the errors below.
@@ -56,4 +58,26 @@ const RenewInterval = 600 * time.Millisecond
 type Arbiter interface {
 	// Confirm returns nil if this instance may serve, ErrCutOff if that cannot be known, and otherwise why it may not.
 	Confirm(context.Context, Status, Role) error
+}
+
+type causeError struct {
+	error
+	cause spec.StandbyCause
+}
+
+func (e causeError) Unwrap() error { return e.error }
+
+// WithCause gives the result of a check its cause.
+func WithCause(cause spec.StandbyCause, err error) error { return causeError{err, cause} }
+
+func findCause(err error) spec.StandbyCause {
+	switch known, ok := errors.AsType[causeError](err); {
+	case errors.Is(err, ErrCutOff):
+		return spec.StandbyCutOff
+	case ok:
+		return known.cause
+	case errors.Is(err, errNoAnswer):
+		return spec.StandbyNoAnswer
+	}
+	return spec.StandbyOther
 }

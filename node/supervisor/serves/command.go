@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"meshnode/node/host/tool"
+	"meshnode/store/spec"
 )
 
 // cannotAsk matches what sh, psql, redis-cli, mariadb, mongosh and curl print when they have not reached the program. In a pipeline,
@@ -58,7 +59,10 @@ func runCommand(ctx context.Context, run tool.Evaluation) error {
 	if output := cmp.Or(firstLine(answer.Err), firstLine(answer.Out)); output != "" {
 		reason += ": " + output
 	}
-	if answer.Code == 126 || answer.Code == 127 || cannotAsk.Match(answer.Err) { // the codes with which sh says that it could not run it
+	const cannotRun, notFound = 126, 127 // of sh
+	if answer.Code == notFound {
+		return WithCause(spec.StandbyNoCommand, fmt.Errorf("%w: %s", errNoAnswer, reason))
+	} else if answer.Code == cannotRun || cannotAsk.Match(answer.Err) {
 		return fmt.Errorf("%w: %s", errNoAnswer, reason)
 	}
 	return errors.New(reason)

@@ -11,9 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// LoginRefusedPrefix begins the Doubt of a worker whose check only works through the session that it has kept open.
-const LoginRefusedPrefix = "the check can no longer log in: "
-
 const (
 	loginInterval = time.Minute
 	// loginTimeout is short, because the next check waits for it.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"meshnode/store/spec"
 )
 
 // firstInterval applies after a start or a change, when clients probably wait.
@@ -40,8 +42,9 @@ type Options struct {
 
 // State tells whether a worker gets connections.
 type State struct {
-	Standby string // Standby is why it gets none, or "" if it serves.
-	Doubt   string // Doubt is why its check has no answer, if it serves all the same.
+	Standby string            // Standby is why it gets none, or "" if it serves.
+	Doubt   string            // Doubt is why its check has no answer, if it serves all the same.
+	Cause   spec.StandbyCause // Cause is that of Standby or Doubt.
 	// LastResort is set if it gets connections only while no other instance serves.
 	LastResort bool
 	Epoch      uint64 // Epoch is that of the last yes.
@@ -73,14 +76,14 @@ func (m *Monitor) Standby() (reason string, since time.Time) {
 	return m.state.Standby, m.since
 }
 
-// Doubt returns State.Doubt, or "" if m is nil.
-func (m *Monitor) Doubt() string {
+// State returns the zero value if m is nil.
+func (m *Monitor) State() State {
 	if m == nil {
-		return ""
+		return State{}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.state.Doubt
+	return m.state
 }
 
 // Refused reports that the worker refused a client's connection. It does not block.

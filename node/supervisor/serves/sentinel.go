@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/store/spec"
+
 	"github.com/gomodule/redigo/redis"
 )
 
@@ -158,7 +160,8 @@ func countVotes(votes []vote) error {
 	case silent >= majority:
 		return fmt.Errorf("%w from %d of %d Sentinels", ErrCutOff, silent, len(votes))
 	}
-	return fmt.Errorf("%w from %d of %d Sentinels: %s", errNoAnswer, len(votes)-answered, len(votes), firstLine([]byte(failure.Error())))
+	return WithCause(spec.StandbyNoSentinels,
+		fmt.Errorf("%w from %d of %d Sentinels: %s", errNoAnswer, len(votes)-answered, len(votes), firstLine([]byte(failure.Error()))))
 }
 
 func (s *sentinels) close() {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"meshnode/store/spec"
 )
 
 const (
@@ -152,7 +154,7 @@ func (w *watch) apply(ctx context.Context) {
 		w.serve()
 		return
 	}
-	w.m.set(w.o, State{Standby: err.Error()}) // before a reset, or clients would reconnect to the same worker
+	w.m.set(w.o, State{Standby: err.Error(), Cause: findCause(err)}) // before a reset, or clients would reconnect to the same worker
 	if errors.Is(err, ErrCutOff) && w.pausedAt.IsZero() {
 		w.pausedAt = time.Now()
 		if !w.m.pause() {
@@ -168,9 +170,9 @@ func (w *watch) apply(ctx context.Context) {
 func (w *watch) serve() {
 	state := State{Epoch: w.role.Epoch, LastResort: !w.isolatedAt.IsZero() && time.Since(w.isolatedAt) < rejoinTime}
 	if w.last != nil && w.unanswered >= w.o.Fall {
-		state.Doubt, state.LastResort = w.last.Error(), true
+		state.Doubt, state.Cause, state.LastResort = w.last.Error(), findCause(w.last), true
 	} else if w.role.LoginRefusal != "" {
-		state.Doubt = LoginRefusedPrefix + w.role.LoginRefusal
+		state.Doubt, state.Cause = "the check can no longer log in: "+w.role.LoginRefusal, spec.StandbyNoLogin
 	}
 	w.pausedAt = time.Time{}
 	w.m.allow()

@@ -17,11 +17,11 @@ const MaxApps = 128
 // A ring has so many slots, each of so many steps, and begins at this index of an app's slots.
 type ring struct{ slots, steps, first int }
 
-// Five minutes, an hour, and a day.
-func rings() [3]ring { return [3]ring{{60, 1, 0}, {60, 12, 60}, {96, 180, 120}} }
+// Five minutes, an hour, a day, and a week.
+func rings() [4]ring { return [4]ring{{60, 1, 0}, {60, 12, 60}, {96, 180, 120}, {168, 720, 216}} }
 
 const (
-	allSlots = 60 + 60 + 96
+	allSlots = 60 + 60 + 96 + 168
 	// idleSteps is how long an app has had no request before it gives its place to another one.
 	idleSteps = int64(10 * time.Minute / Step)
 )
@@ -39,12 +39,13 @@ type History struct {
 	begun, now int64 // in steps since 1970, so that the slots of all servers begin together
 	apps       map[string]*app
 	places     int
+	oldest     int64 // as begun, with what was restored
 }
 
 // New returns a history whose first step ends with the first call of Advance.
 func New(now time.Time) *History {
 	at := now.UnixNano()/int64(Step) - 1
-	return &History{begun: at, now: at, apps: make(map[string]*app)}
+	return &History{begun: at, oldest: at, now: at, apps: make(map[string]*app)}
 }
 
 // Advance begins to record the step that has just ended, and forgets the apps that exist no longer.
@@ -138,13 +139,16 @@ func (h *History) Read(q api.HistoryQuery) (out []api.LocalStep) {
 			r = coarser
 		}
 	}
-	for end := h.now; end > h.begun && len(out) < r.slots; {
-		begin := max(end-end%int64(r.steps), h.begun+1)
+	var apps []*app
+	for name, a := range h.apps {
+		if q.App == "" || name == q.App {
+			apps = append(apps, a)
+		}
+	}
+	for end := h.now; end > h.oldest && len(out) < r.slots; {
+		begin := max(end-end%int64(r.steps), h.oldest+1)
 		s, requests := api.LocalStep{Seconds: float64(end-begin+1) * Step.Seconds()}, &stats.Requests{}
-		for name, a := range h.apps {
-			if q.App != "" && name != q.App {
-				continue
-			}
+		for _, a := range apps {
 			if s.Memory += uint64(a.memory[r.slot(end)]) << 10; a.requests != nil {
 				a.requests[r.slot(end)].addTo(requests)
 				s.Slow += uint64(a.requests[r.slot(end)].slow)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/node/api/findings"
+
 	"meshnode/node/api"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
@@ -163,24 +165,15 @@ func (l *leftovers) warnings() (out []api.Warning) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, path := range slices.DeleteFunc(slices.Clone(l.superseded), isGone) {
-		out = append(out,
-			api.Warning{Code: "shared_conflict",
-				What:   fmt.Sprintf("a shared path on %s had two versions; the one that gave way is %s", l.d.o.Cluster.Node, path),
-				Remedy: "take from it what you need, and remove it"})
+		out = append(out, findings.SharedConflict.New(findings.Subject(l.d.o.Cluster.Node), path))
 	}
 	if l.hasShared && len(l.superseded) == 0 {
-		out = append(out, api.Warning{Code: "shared_versions",
-			What: fmt.Sprintf("versions of shared paths that gave way are kept on %s, in %s", l.d.o.Cluster.Node,
-				filepath.Join(l.d.o.Folder, leftFolder, "*", "*"+supersededSuffix+"*")),
-			Remedy: "take from them what you need, and remove them"})
+		out = append(out, findings.SharedVersions.New(findings.Subject(l.d.o.Cluster.Node),
+			filepath.Join(l.d.o.Folder, leftFolder, "*", "*"+supersededSuffix+"*")))
 	}
 	if l.bytes > leftWarning {
-		out = append(out,
-			api.Warning{Code: "left_full",
-				What: fmt.Sprintf("apps have left %d MiB in former releases on %s; above %d MiB the oldest files are removed",
-					l.bytes>>20, l.d.o.Cluster.Node, keptBytes>>20),
-				Remedy: "take what you need from " + filepath.Join(l.d.o.Folder, leftFolder) +
-					" and empty it; list what is to stay in shared_paths"})
+		out = append(out, findings.LeftFull.New(findings.Subject(l.d.o.Cluster.Node), l.bytes>>20, keptBytes>>20,
+			filepath.Join(l.d.o.Folder, leftFolder)))
 	}
 	return out
 }

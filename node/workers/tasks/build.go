@@ -81,7 +81,8 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 			r.o.Logger.Warn("the folder of a build is not put away", "err", unkept)
 		}
 		if err != nil {
-			return out, api.Errorf(api.CodeFailed, "nothing was deployed", "the build on %s has failed: %v", r.o.Cluster.Node, err)
+			return out, api.Errorf(api.CodeFailed, "nothing was deployed", "the build on %s has failed: %v", r.o.Cluster.Node, err).
+				WithReason(api.ReasonOf(err))
 		}
 		return out, nil
 	}, nil

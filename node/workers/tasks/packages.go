@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/api"
 	"meshnode/node/config/foldername"
 	"meshnode/node/config/plaintext"
 	"meshnode/node/config/shellline"
@@ -165,7 +165,7 @@ func (b *build) provideManager(ctx context.Context, m manager) (manager, error) 
 		return m, nil
 	}
 	if _, err := findProgram("npm", "/", withProjectTools(b.env, b.space.project, b.space.project)); err != nil {
-		return m, errors.New("npm is not installed there, or not in the node's PATH")
+		return m, api.Errorf(api.CodeFailed, "", "npm is not installed there, or not in the node's PATH").WithReason(api.ReasonNoNPM)
 	}
 	m.tools = filepath.Join(b.space.home, "tools", foldername.Of(m.release))
 	if exists(filepath.Join(m.tools, "node_modules", ".package-lock.json")) { // npm writes it last

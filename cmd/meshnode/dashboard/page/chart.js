@@ -1,4 +1,5 @@
-const spans = { '5m': { step: 5e3, slots: 60 }, '1h': { step: 60e3, slots: 60 }, '24h': { step: 900e3, slots: 96 } };
+const spans = { '5m': { step: 5e3, slots: 60 }, '1h': { step: 60e3, slots: 60 }, '24h': { step: 900e3, slots: 96 },
+  '7d': { step: 3600e3, slots: 168 } };
 
 // plot draws series as areas of steps, each over the one before. The newest step is at the right edge.
 function plot(points, span, series, height, label) {
@@ -17,10 +18,11 @@ function timeAxis(points, span, events) {
   const { step, slots } = spans[span];
   const end = (points.length ? Date.parse(points.at(-1).time) : Date.now()) + step;
   const place = (time) => Math.min(100 - (100 * (end - time)) / (step * slots), 99.3);
-  const marks = events.filter((e) => place(Date.parse(e.time)) > 0 && e.kind !== 'job').map((e) =>
-    svg('text', { x: `${place(Date.parse(e.time))}%`, y: 14, 'text-anchor': 'middle', class: severityOf(e) },
-      svg('title', {}, `${clock(e.time, true)} ${e.text}`), shapes[severityOf(e)]));
-  const every = { '5m': 60e3, '1h': 900e3, '24h': 216e5 }[span];
+  const marks = events.filter((e) => place(Date.parse(e.time)) > 0 && e.kind !== 'job' &&
+    (e.kind !== 'deploy' || e.code || e.severity)).map((e) =>
+    svg('text', { x: `${place(Date.parse(e.time))}%`, y: 14, 'text-anchor': 'middle', class: e.code === 'released' ? 'released' : severityOf(e) },
+      svg('title', {}, `${clock(e.time, true)} ${e.text}`), e.code === 'released' ? `↑${e.release}` : shapes[severityOf(e)]));
+  const every = { '5m': 60e3, '1h': 900e3, '24h': 216e5, '7d': 1728e5 }[span];
   const labels = [];
   for (let time = Math.floor(end / every) * every; place(time) > 5; time -= every) {
     if (place(time) < 95) labels.push(svg('text', { x: `${place(time)}%`, y: 32, 'text-anchor': 'middle', class: 'dim' }, clock(time)));
@@ -36,7 +38,8 @@ function drawCharts({ history, events }, view) {
   const title = `Requests a second, up to ${rate(peak('requests'))}`;
   return [
     el('div', { class: 'legend' }, el('span', {}, title), el('span', { class: 'key slow' }, 'slow'),
-      el('span', { class: 'key failed' }, 'failed'), el('nav', { 'aria-label': 'Time span' }, Object.keys(spans).map(choose))),
+      el('span', { class: 'key failed' }, 'failed'), el('span', { class: 'released' }, '↑ release'),
+      el('nav', { 'aria-label': 'Time span' }, Object.keys(spans).map(choose))),
     plot(points, view.span, ['requests', 'slow', 'failed'], 90, title),
     timeAxis(points, view.span, events || []),
     view.app && el('div', { class: 'small' }, small(`p50 and p99, up to ${latency(peak('p99_seconds'))}`, ['p99_seconds', 'p50_seconds']),

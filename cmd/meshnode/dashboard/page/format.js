@@ -28,3 +28,7 @@ const shapes = { critical: '▲', warning: '◆', note: '○', good: '●' };
 const mark = (severity) => el('span', { class: `mark ${severity}`, role: 'img', 'aria-label': severity }, shapes[severity]);
 const rank = (severity) => Object.keys(shapes).indexOf(severity);
 const severityOf = (event) => event.severity || (event.kind === 'resolved' ? 'good' : 'note');
+
+// As api.ShortVersion.
+const shortVersion = (version) => version.replace(/^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}/, '$1');
+const uncoloured = (text) => text.replace(/\x1b\[[0-9;]*m/g, '');

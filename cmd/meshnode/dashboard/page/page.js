@@ -5,7 +5,8 @@ let usualSpan = '1h';
 // The view is in the address, so that the browser's Back works.
 function readView() {
   const hash = new URLSearchParams(location.hash.slice(1));
-  return { app: hash.get('app') || '', span: Object.hasOwn(spans, hash.get('span')) ? hash.get('span') : usualSpan };
+  return { app: hash.get('app') || '', span: Object.hasOwn(spans, hash.get('span')) ? hash.get('span') : usualSpan,
+    route: hash.get('route') || '', failure: hash.get('failure') || '' };
 }
 const link = ({ app, span }) => `#${new URLSearchParams(app ? { app, span } : { span })}`;
 
@@ -37,7 +38,8 @@ function trafficFigures(r) {
 
 function titleOf(f) {
   const titles = { slow: `${f.app} is slow`, failing: `${f.app} fails`, server_failed: `${f.subject} has failed`,
-    no_majority: 'The cluster has no majority', app_failed: `${f.app} does not start`, crash_loop: `${f.app} keeps crashing` };
+    no_majority: 'The cluster has no majority', app_failed: `${f.app} does not start`, crash_loop: `${f.app} keeps crashing`,
+    route_failing: `${f.subject} fails`, release_worse: `The new release of ${f.app} fails` };
   return titles[f.code] ?? `${f.app || f.subject || 'The cluster'} needs attention`;
 }
 
@@ -92,9 +94,10 @@ function appRow(a, status, view) {
 function serverRow(m, status) {
   const answers = m.uptime_seconds > 0;
   const role = m.temporary && (!m.role || m.role === 'non-voter') ? 'temporary' : m.role || '-';
-  return { severity: m.status === 'left' || (m.temporary && m.status === 'failed') ? 'note' : worst(status.warnings.filter((f) => f.subject === m.node)),
-    cells: [m.node, m.status === 'alive' ? role : m.status, answers ? percent(m.load) : '-', m.free ? bytes(m.free.memory_bytes) : '-',
-      m.free ? bytes(m.free.disk_bytes) : '-', answers ? String(m.connections) : '-'] };
+  return { severity: m.status === 'left' || m.stopped || (m.temporary && m.status === 'failed') ? 'note' : worst(status.warnings.filter((f) => f.subject === m.node)),
+    cells: [m.node, m.status === 'alive' ? role : m.stopped ? 'stopped' : m.status, answers ? percent(m.load) : '-',
+      m.free ? bytes(m.free.memory_bytes) : '-',
+      m.free ? bytes(m.free.disk_bytes) : '-', answers ? String(m.connections) : '-', shortVersion(m.version)] };
 }
 
 function workerRow(w) {
@@ -103,11 +106,37 @@ function workerRow(w) {
       String(w.restarts), String(w.release)] };
 }
 
-function drawTables({ status, workers, capacity }, view) {
-  if (view.app) return drawTable(['Workers', 'Status', 'CPU', 'Memory', '+Connections', '+Restarts', '+Release'], (workers ?? []).map(workerRow));
+// The link holds the failure itself, so that newer ones do not replace it while it is read.
+function routeRow(r, view) {
+  const failure = r.failures[0] && `${link({ ...view, app: r.app })}&${new URLSearchParams({ route: r.route, failure: JSON.stringify(r.failures[0]) })}`;
+  return { severity: r.failed > r.requests / 20 ? 'warning' : 'good',
+    cells: [failure ? el('a', { href: failure }, r.route) : r.route, String(r.requests), String(r.failed), latency(r.p50_seconds),
+      latency(r.p99_seconds), latency(r.seconds)] };
+}
+
+function drawFailure(lines, view) {
+  const f = JSON.parse(view.failure);
+  return [el('h2', {}, `${view.route}: status ${f.status} ${f.cause ?? ''} at ${clock(f.time, true)}`),
+    el('p', { class: 'dim' }, `Request ${f.request_id}, worker ${f.worker ?? '?'} on ${f.node}. `, el('a', { href: link(view) }, 'Close')),
+    el('pre', {}, lines.map((l) => `${uncoloured(l.text)}\n`).join('') || 'The worker has printed nothing at that moment.')];
+}
+
+function releaseRow(r) {
+  return { severity: r.state === 'serving' ? 'good' : 'note',
+    cells: [String(r.release), r.state, r.since ? clock(r.since) : '-'] };
+}
+
+function drawTables({ status, workers = [], routes = [], releases = [], capacity }, view) {
+  const routeTable = drawTable([`Routes of ${routes[0]?.app}, 30 min`, '+Requests', 'Failed', 'p50', '+p99', 'Total time'],
+    routes.map((r) => routeRow(r, view)));
+  if (view.app) {
+    return [routeTable, drawTable(['Workers', 'Status', 'CPU', 'Memory', '+Connections', '+Restarts', '+Release'], workers.map(workerRow)),
+      drawTable(['Releases', 'State', 'Since'], releases.toSorted((a, b) => b.release - a.release).map(releaseRow))];
+  }
   return [drawTable(['Apps', 'p50', 'p99', 'Failed', '+Requests/s', 'Workers', '+Memory', '+Release'],
-    status.apps.map((a) => appRow(a, status, view))),
-  drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections'], status.members.map((m) => serverRow(m, status))),
+    status.apps.map((a) => appRow(a, status, view))), routeTable,
+  drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections', '+Version'],
+    status.members.map((m) => serverRow(m, status))),
   capacity && el('p', { class: 'dim' }, `Capacity: ${capacity}`)];
 }
 
@@ -133,11 +162,12 @@ function draw(data, view) {
     el('span', { class: 'dim' }, `from ${status.node} at ${clock(Date.now(), true)}`));
   show('headline', drawHeadline(status, view, first));
   show('findings', drawFindings(findings.filter((f) => f !== first), view));
+  show('failure', view.failure && drawFailure(data.failure_logs ?? [], view));
   show('charts', drawCharts(data, view));
   show('tables', drawTables(data, view));
   show('events', drawEvents(data.events ?? []));
   show('logs', data.logs && [el('h2', {}, 'Logs'), el('pre', {}, data.logs.map((l) =>
-    `${clock(l.time, true)} ${l.worker}@${l.node} ${l.text.replace(/\x1b\[[0-9;]*m/g, '')}\n`).join(''))]);
+    `${clock(l.time, true)} ${l.worker}@${l.node} ${uncoloured(l.text)}\n`).join(''))]);
 }
 
 function showProblem(text, stale) {
@@ -178,6 +208,7 @@ async function update() {
 
 addEventListener('hashchange', () => {
   getSelection().removeAllRanges();
+  if (readView().failure) scrollTo(0, 0);
   update();
 });
 document.addEventListener('visibilitychange', () => document.hidden || update());

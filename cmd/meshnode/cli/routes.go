@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"meshnode/balancer/stats"
+	"meshnode/cmd/meshnode/dashboard"
+	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/top"
+	"meshnode/node/api"
+)
+
+func routesVerb() verb {
+	return verb{
+		name: "routes", args: "[app] [route]", brief: "show which routes of a site fail or are slow, and why",
+		more: []string{
+			"It lists the last half hour: first what fails most, then what takes most time. With a route,",
+			"it shows that route's last failures, and what the worker printed during the newest one. Give",
+			"a request ID in place of the route for another of those failures.",
+		},
+		examples: []string{"meshnode routes shop", "meshnode routes shop POST /checkout"},
+		declare: func(fs *flag.FlagSet) action {
+			t, all := declareTarget(fs), fs.Bool("all", false, "list all routes, not only the first 20")
+			return func(ctx context.Context, c *console, in input) error {
+				return t.with(c, func(client *api.Client) error {
+					return t.showRoutes(ctx, c, client, append(in.args, in.after...), *all)
+				})
+			}
+		},
+	}
+}
+
+// findSite takes the only site if no app is named.
+func findSite(ctx context.Context, client *api.Client, words []string) (string, error) {
+	if len(words) > 0 {
+		return oneNamed(ctx, client, words[0])
+	}
+	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	status.Apps = slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return len(a.URLs) == 0 })
+	if err != nil || len(status.Apps) != 1 {
+		return "", cmp.Or(err, usagef("name an app that has hosts: %s", cmp.Or(strings.Join(appNames(status), ", "), "there is none")))
+	}
+	return status.Apps[0].App, nil
+}
+
+func (t *target) showRoutes(ctx context.Context, c *console, client *api.Client, words []string, all bool) error {
+	app, err := findSite(ctx, client, words)
+	if err != nil {
+		return err
+	}
+	routes, err := api.Ask(ctx, client, api.OpRoutes, api.RoutesQuery{App: app})
+	switch {
+	case api.IsUnknownRoute(err):
+		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which counts no routes")
+	case err != nil:
+		return err
+	case len(words) > 1:
+		wanted := strings.Join(words[1:], " ")
+		route, failure := findRoute(routes, wanted)
+		if route.Route == "" {
+			return fmt.Errorf("%s has no recent route or failed request %q; see: meshnode routes %s", app, wanted, api.Word(app))
+		} else if t.json {
+			return c.printJSON([]api.SiteRoute{route})
+		}
+		return showFailures(ctx, c, client, route, failure)
+	case t.json:
+		return c.printJSON(routes)
+	case len(routes) == 0:
+		return c.print("%s has had no request in the last half hour; routes are counted for apps with hosts", app)
+	}
+	shown := routes
+	if !all {
+		shown = dashboard.ChooseRoutes(routes, 20)
+	}
+	text := top.FormatRoutes(shown, c.width)
+	if len(shown) < len(routes) {
+		text += fmt.Sprintf("and %d more; -all lists them\n", len(routes)-len(shown))
+	}
+	if routes[0].Failed > 0 {
+		text += fmt.Sprintf("\nto see why it fails: meshnode routes %s %s\n", api.Word(app), api.Word(routes[0].Route))
+	}
+	return c.printText(text)
+}
+
+// findRoute takes a route's name, with or without its method, a path that fits it, or the ID of one of its failures.
+func findRoute(routes []api.SiteRoute, wanted string) (fitting api.SiteRoute, failure int) {
+	wanted, _, _ = strings.Cut(wanted, "?")
+	for _, r := range routes {
+		if i := slices.IndexFunc(r.Failures, func(f stats.Failure) bool { return f.RequestID == wanted }); i >= 0 {
+			return r, i
+		}
+		name := r.Route
+		if strings.HasPrefix(wanted, "/") {
+			_, name, _ = strings.Cut(name, " ")
+		}
+		if strings.EqualFold(name, wanted) {
+			return r, 0
+		} else if fits, _ := path.Match(strings.ReplaceAll(name, ":id", "*"), strings.TrimSuffix(wanted, "/")); fits && fitting.Route == "" {
+			fitting = r
+		}
+	}
+	return fitting, 0
+}
+
+func showFailures(ctx context.Context, c *console, client *api.Client, route api.SiteRoute, chosen int) error {
+	text := top.FormatRoutes([]api.SiteRoute{route}, c.width)
+	if len(route.Failures) == 0 {
+		return c.printText(text)
+	}
+	table := layout.NewTable("FAILED AT", "STATUS", "NODE", "WORKER", "REQUEST ID")
+	for _, f := range route.Failures {
+		table.Row(utcTime(f.Time), strings.TrimSpace(fmt.Sprint(f.Status, " ", f.Cause)), f.Node, layout.OrDash(f.Worker), f.RequestID)
+	}
+	f := route.Failures[chosen]
+	lines, err := client.ReadFailureLogs(ctx, route.App, f)
+	text += fmt.Sprintf("\n%s\nWhat the app printed on %s during the request %s:\n", table, f.Node, screen.Line(f.RequestID))
+	if len(lines) == 0 && err == nil {
+		text += "nothing\n"
+	}
+	text = screen.Text(text)
+	for _, line := range lines {
+		text += screen.Coloured(line.Text) + "\n"
+	}
+	return cmp.Or(c.write(text), err)
+}
+
+// warnOfFailedRequests reports failures that were too few to refuse a release.
+func warnOfFailedRequests(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) {
+	const most = 3
+	for _, change := range plan.Changes {
+		if !change.Want.Web.HTTP() || change.Before.SameProcess(change.Want) {
+			continue
+		}
+		routes, _ := api.Ask(ctx, client, api.OpRoutes, api.RoutesQuery{App: change.App}) // the deploy has worked all the same
+		routes = slices.DeleteFunc(routes, func(r api.SiteRoute) bool { return r.Release.Failed == 0 || r.Route == stats.OtherRoute })
+		for _, r := range routes[:min(len(routes), most)] {
+			c.say("warning: %d of %d requests to %s have failed with this release, and %d of %d before; see: meshnode routes %s %s",
+				r.Release.Failed, r.Release.Requests, r.Route, r.Before.Failed, r.Before.Requests, api.Word(r.App), api.Word(r.Route))
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package findings
+
+import "meshnode/store/spec"
+
+// Findings about apps and their workers.
+var (
+	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
+		"see: meshnode logs {app}; mend it, then: meshnode reload {app}"}
+	CrashLoop = Kind{"crash_loop", warning,
+		"{app}: workers failed {times} times within {minutes} minutes, on {nodes}, and were started again; the last {why}",
+		"see: meshnode logs {app}"}
+	WorkerHung = Kind{"worker_hung", warning, "{app}/{worker} on {nodes} hangs for {time}: {why}",
+		"connections go to others, where there are any; if it does not go on by itself, see: meshnode logs {app}"}
+	SecretUnreadable = Kind{"secret_unreadable", critical, "{app}: no worker can be started on {nodes}: {why}",
+		"give the value again: meshnode start or apply; the servers must have one cluster key"}
+	LogsLost = Kind{"logs_lost", warning,
+		"the output of {app} on {nodes} is not stored ({lines} lines so far): {path}: {why}",
+		"make room there; it goes on by itself, and what is missing is told of in the log"}
+	LogsForbidden = LogsLost.withEnding("",
+		"let the app's user write there, or name another file; meshnode logs has the lines all the same")
+	LocalData = Kind{"local_data", note, "{check}",
+		"{remedy}"}
+
+	NoLease = Kind{"no_lease", critical,
+		"{app} does not run on {nodes}: no majority of the servers confirms that it runs nowhere else",
+		"it starts by itself as soon as one does"}
+	Unplaced = Kind{"unplaced", warning, "{app} runs nowhere: no server that is up fits {rule}",
+		"it starts as soon as there is one; see: meshnode members"}
+	PartlyPlaced = Kind{"unplaced", warning,
+		"{app}: {placed} of {total} workers have a server; none that is up and free to take the rest fits {rule}",
+		"they start as soon as there is one; see: meshnode members"}
+	PinnedAway = Kind{"pinned_away", critical,
+		"{app} does not run on {nodes}, which is away, and is pinned there",
+		"start that server again; if its data is lost or elsewhere, name another one: meshnode change {app} -only {app} " +
+			"-on-node NAME"}
+
+	DeployRefused = Kind{"deploy_refused", warning, "{event}",
+		"see: meshnode events {app}"}
+	RefusedReleaseServes = Kind{"refused_release_serves", warning,
+		"{app} on {nodes}: release {refused}, which was refused, still serves there, because release {former} does not start " +
+			"again: {why}",
+		"it is tried again until it does; see: meshnode logs {app}"}
+	refusedFiles = Kind{"refused_files", note,
+		"{app}: the files of release {refused}, which was refused, lie on the disk",
+		"put the former files back, or mend them, then: meshnode reload {app}"}
+	RefusedFilesWait = refusedFiles.withEnding("; a worker that is started again runs those",
+		refusedFiles.Remedy)
+	RefusedFilesRun = refusedFiles.withEnding(
+		", and run: workers of release {former} were started since, with those",
+		refusedFiles.Remedy)
+
+	PortTaken = Kind{"port_closed", critical, "{app}: {address} is not open on {nodes}: {why}",
+		"stop what holds it, or give the app another port"}
+	PortForbidden = PortTaken.withEnding("",
+		"run meshnode as root, or give its binary the right: setcap cap_net_bind_service=+ep")
+	portBypassed = Kind{"port_bypassed", note,
+		"{app} listens on {address} by itself on {nodes}, past meshnode",
+		""}
+	PortIgnored = portBypassed.withEnding(", and ignores PORT: only one worker of it can run there",
+		"have it listen on the port in PORT, and say so: mode: port, port: {port}")
+	PortNotBalanced = portBypassed.withEnding(
+		": its connections are not balanced, and a second worker may find the port taken",
+		"if clients connect to it, have it listen on the port in PORT, and say so: mode: port, port: {port}")
+	PortRelayed = portBypassed.withEnding(": it runs in mode port there, and sees clients as 127.0.0.1",
+		"say so: mode: port, port: {port}; or keep NODE_OPTIONS for its Node.js, and stop and start it")
+	ServiceExposed = Kind{"exposed", note, "{exposure}",
+		"{remedy}"}
+	OwnPortExposed = ServiceExposed.withEnding("", spec.CloseOwnPort)
+	ProgramExposed = Kind{"exposed", note,
+		"{app}: its program listens on all addresses of {nodes}, so port {port} is open to the network",
+		"set the program's own bind address to 127.0.0.1"}
+	GuardsExposed = ProgramExposed.withEnding(", and clients there bypass {keys}", ProgramExposed.Remedy)
+
+	NoWorkerHealthy = Kind{"check_failing", warning, "{app}: no worker is healthy, so all keep serving: {why}",
+		"look at what the check depends on, such as a database; see: meshnode logs {app}"}
+	WorkerUnhealthy = Kind{"check_failing", warning, "{app}/{worker} on {nodes} gets no connections: {why}",
+		"it is replaced by itself if that lasts; see: meshnode logs {app}"}
+	CheckLoginRefused = Kind{"check_failing", warning,
+		"{app} on {nodes} will get no connections after its next restart: {why}",
+		"give the check the new password: meshnode change {app} -secret-env NAME"}
+	CheckUnanswered = Kind{"check_failing", warning,
+		"{app} on {nodes} keeps its connections, and gets new ones while no other instance serves: {why}",
+		"see whether the instance is full or overloaded, and whether the check can log in"}
+	SentinelsSilent = CheckUnanswered.withEnding("",
+		"start the Sentinels, or correct their addresses and name in serves; no failover can happen meanwhile")
+
+	TwoPrimaries = Kind{"two_primaries", critical,
+		"{app} has two primaries, and the one on {nodes} gets no connections: {why}",
+		"make the wrong one a replica; to use the one on {nodes}, stop the other and run: meshnode reset {app}"}
+	NoInstance = Kind{"no_instance_serves", critical, "{app}: no instance accepts connections ({reasons})",
+		"start or promote an instance, or correct serves or connect"}
+	NoSuccessor = NoInstance.withEnding("",
+		"bring its successor back; to use the one on {node} again, which lacks the successor's writes: meshnode reset {app}")
+	InstanceCutOff = NoInstance.withEnding("",
+		"mend this server's links; look at another server before you promote anything")
+	ProgramDown   = NoInstance.withEnding("", "start the program, or correct connect")
+	CheckNotFound = NoInstance.withEnding("",
+		"correct serves: a URL begins with http://, and a command may need its full path; built in are postgres-primary, "+
+			"redis-primary, redis-sentinel and mariadb-primary")
+	NoSentinels = NoInstance.withEnding("",
+		"start the Sentinels, or correct their addresses and name in serves, or their login (SENTINEL_USER, SENTINEL_AUTH)")
+	CheckCannotAsk = NoInstance.withEnding("",
+		"correct serves, connect, or the check's login ({variables}); meshnode rollback undoes a change")
+	CheckWithoutPort = NoInstance.withEnding("",
+		"start or promote an instance, or correct serves: the instance listens on $PORT (in a shell, use single quotes)")
+)

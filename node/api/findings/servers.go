@@ -1,0 +1,118 @@
+package findings
+
+// Findings about servers and the cluster.
+var (
+	NoCluster = Kind{"no_cluster", note, "this server is not part of a cluster yet",
+		"see the node's own output for what it waits for"}
+	NoMajority = Kind{"no_majority", critical, "{refusal}",
+		"{remedy}"}
+	MajorityAtRisk = Kind{"majority_at_risk", note,
+		"if {who} is lost, nothing can be changed until it is back; traffic goes on, but apps with total: 1 may stop. A clean " +
+			"shutdown has the same effect",
+		"wait a moment: the other servers get votes as soon as they have the configuration"}
+	TooFewServers = MajorityAtRisk.withEnding("",
+		"add a third server; a small one that takes no workers is enough: meshnode -no-workers -join ...")
+	TooFewServersUp = MajorityAtRisk.withEnding("",
+		"start {down} again, or add another server; remove one that is gone for good with: meshnode force-leave")
+
+	ServerFailed = Kind{"server_failed", critical, "{subject} ({address}) has failed",
+		"start it again; its place and its configuration are kept{advice}"}
+	ServerStaysAway = Kind{"server_failed", critical, "{subject} ({address}) was stopped, and has not come back",
+		ServerFailed.Remedy}
+	ServerStopped = Kind{"server_stopped", note, "{subject} ({address}) is stopped",
+		"start it again; this becomes critical after {minutes} minutes"}
+	ServerSilent = Kind{"server_silent", warning,
+		"{subject} does not answer: its workers and warnings are missing here",
+		"it may have too much to do, or hang; ask again, or look there with: meshnode status"}
+	ServerGivenUp = Kind{"server_given_up", note, "{subject} ({address}) was given up",
+		"empty its data folder before it is started again, or forget it: meshnode force-leave {subject}"}
+	Drained = Kind{"drained", note, "{subject} is drained, and runs no workers{pinned}",
+		"after the maintenance: meshnode drain -undo {subject}"}
+	PeerEjected = Kind{"peer_ejected", warning,
+		"{subject} sends no connections to {peer}, which did not answer ({times} in a row): one tries it again in {time}",
+		"if it lasts, look at {peer} and the network between the two"}
+	ClockWrong = Kind{"clock", warning, "the clock of {node} is {offset}",
+		"set it, and have it kept (chronyd, systemd-timesyncd); traffic goes on, but times in logs are wrong, cron_restart " +
+			"comes at other times, and that server judges the ends of operators' certificates and join tokens by it"}
+	ClocksApart = Kind{"clock", warning, "the clocks of {nodes} are up to {time} apart",
+		ClockWrong.Remedy}
+
+	MemoryLow = Kind{"memory_low", warning, "{subject} has only {size} MiB of memory left",
+		"see which workers have grown: meshnode list; max_memory_restart replaces them before the kernel kills one"}
+	DiskLow = Kind{"disk_low", warning, "the disk of {subject} has only {size} MiB left",
+		"make room there; logs, releases and left/ in the data folder grow"}
+	DiskFull = Kind{"disk_full", critical,
+		"the disk of {subject} is full: {size} KB are left for {folder}",
+		"make room there; it goes on by itself"}
+	DiskSlow = Kind{"disk_slow", warning,
+		"the disk of {subject} is slow: a change of the configuration took {time} to write",
+		"see what else writes there, or move -data-dir; until then another server leads"}
+	DiskFailing = Kind{"disk_failing", critical,
+		"the disk of {subject} fails, and it takes no part in changes of the configuration: {why}",
+		"see the kernel's messages (dmesg) and replace the disk; traffic goes on, and once the disk works again so does all " +
+			"else"}
+	ConfigurationBehind = Kind{"configuration_behind", warning, "{subject} does not follow the configuration: {why}",
+		"use the same version of meshnode on all servers"}
+	ConfigurationCorrupt = ConfigurationBehind.withEnding("",
+		"see the kernel's messages (dmesg) and mend the disk, then start this server again; traffic goes on until then")
+	AuditGap = Kind{"audit_gap", warning,
+		"changes asked of {subject} are not in its audit log ({number} since its start): {why}",
+		"make room on its disk, or mend its data folder"}
+
+	FewDescriptors = Kind{"few_descriptors", note,
+		"meshnode may have only {limit} files open on {subject}: no more than {connections} connections can cross it",
+		"raise its limit and start it again: LimitNOFILE= in its systemd unit (systemctl edit meshnode), elsewhere ulimit -n; " +
+			"or add a server"}
+	DescriptorsLow = Kind{"descriptors", warning,
+		"{subject} has {open} files open, and may have {limit}: connections are about to be refused",
+		FewDescriptors.Remedy}
+	DescriptorsShort = Kind{"descriptors", warning,
+		"{subject} is short of descriptors: {times} connections were refused or had to wait, the last {time} ago; its limit is " +
+			"{limit}",
+		FewDescriptors.Remedy}
+	RelaysShort = Kind{"descriptors", warning,
+		"{subject} passes on as many connections as its limit of {limit} descriptors allows: {times} were refused, the last " +
+			"{time} ago",
+		FewDescriptors.Remedy}
+	PortsShort = Kind{"descriptors", warning,
+		"{subject} has no ports left to dial other servers or workers from: {times} connections were refused, had to wait or " +
+			"were served elsewhere, the last {time} ago",
+		"widen the range: sysctl net.ipv4.ip_local_port_range; have ports used again sooner: sysctl net.ipv4.tcp_tw_reuse=1; or" +
+			" let this server have workers of its own"}
+
+	SharedConflict = Kind{"shared_conflict", warning,
+		"a shared path on {subject} had two versions; the one that gave way is {path}",
+		"take from it what you need, and remove it"}
+	SharedVersions = Kind{"shared_versions", note,
+		"versions of shared paths that gave way are kept on {subject}, in {path}",
+		"take from them what you need, and remove them"}
+	LeftFull = Kind{"left_full", warning,
+		"apps have left {size} MiB in former releases on {subject}; above {limit} MiB the oldest files are removed",
+		"take what you need from {folder} and empty it; list what is to stay in shared_paths"}
+
+	address = Kind{"address", warning, "the address {subject} ",
+		""}
+	AddressCannotMove = address.withEnding("cannot move to {servers}: {why}", "{remedy}")
+	AddressUnrouted   = address.withEnding(
+		"may not answer: {node} has no route to its network through {interface}",
+		"add the length of its network: meshnode set address={subject}/LENGTH@{interface}")
+	AddressUnserved = address.withEnding(
+		"stays on {node}, which reaches no worker of {apps}: no server serves more",
+		"check these apps, and the network between the servers")
+	AddressTwice = address.withEnding("is on several servers: {servers}",
+		"ARP must pass between the servers: turn off ARP suppression (EVPN); in a cloud, move the provider's address with a job")
+	AddressShared = address.withEnding("is on {node} and also on the machine {mac}",
+		"remove it from that machine, or choose another address")
+	AddressForeign = address.withEnding("is held by the foreign machine {mac}",
+		"remove it from that machine, and the cluster takes it; or choose another address")
+
+	NotIsolated = Kind{"not_isolated", note,
+		"apps can read the cluster key and each other's secrets on {nodes}",
+		"give each project a user of its own; see: meshnode help isolate"}
+	OperatorExpiring = Kind{"operator_expiring", warning, "the certificate of the operator {subject} expires at {time}",
+		"end it: meshnode operator revoke {subject}; then make a new one on a server: meshnode operator create {subject}"}
+	NotifyFailing = Kind{"notify_failing", warning, "a notification from {subject} has not arrived: {why}",
+		"check the webhook and this server's way to it, then set it again: meshnode set notify=<url>"}
+	NotifyTest = Kind{"test", note, "meshnode will send its alarms here",
+		""}
+)

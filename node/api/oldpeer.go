@@ -1,0 +1,108 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"meshnode/store/spec"
+)
+
+// This is the one file that reads meshnode's own sentences: those of servers that send no fields for them. None of these texts may change.
+
+// TakenBack is the reason that all versions store for a release that an operator has cancelled.
+const TakenBack = "taken back with meshnode rollback"
+
+// IsCancelled reports whether the stored reason of a refusal is an operator's rollback.
+func IsCancelled(why string) bool { return why == TakenBack }
+
+// conflictPrefix is how older servers recognise StandbyConflict.
+const conflictPrefix = "two primaries: "
+
+// SetStandby gives the reason the form that older servers read.
+func (p *NodeProgress) SetStandby(reason string, cause spec.StandbyCause) {
+	if p.Standby, p.StandbyCause = reason, cause; cause == spec.StandbyConflict {
+		p.Standby = conflictPrefix + reason
+	}
+}
+
+// ReadStandby undoes SetStandby, and finds the cause if the server has sent none.
+func (p NodeProgress) ReadStandby() (reason string, cause spec.StandbyCause) {
+	reason, isConflict := strings.CutPrefix(p.Standby, conflictPrefix)
+	switch has := func(words string) bool { return strings.Contains(reason, words) }; {
+	case p.StandbyCause != "":
+		cause = p.StandbyCause
+	case isConflict:
+		cause = spec.StandbyConflict
+	case has("cut off"):
+		cause = spec.StandbyCutOff
+	case has("exited with code 127"):
+		cause = spec.StandbyNoCommand
+	case has("no answer") && has("Sentinels"):
+		cause = spec.StandbyNoSentinels
+	case has("no answer"):
+		cause = spec.StandbyNoAnswer
+	}
+	return reason, cause
+}
+
+// CompleteOldFinding adds the fields that an older server leaves out of its own findings.
+func CompleteOldFinding(w Warning, node string) Warning {
+	before, after, isNamed := strings.Cut(w.What, " on "+node)
+	switch {
+	case w.Template != "":
+	case w.App == "":
+		w.Subject = cmp.Or(w.Subject, node)
+	case isNamed && w.Subject == "" && (after == "" || strings.ContainsAny(after[:1], " :,")):
+		after = strings.Replace(after, fmt.Sprintf(" away %d ", w.Requests), " away "+CountMark+" ", 1)
+		w.Template, w.Nodes = before+" on "+NodesMark+after, []string{node}
+	}
+	return w
+}
+
+func findOldSeverity(code string) string {
+	switch code {
+	case "no_majority", "server_failed", "app_failed", "port_closed", "disk_full", "disk_failing", "secret_unreadable", "no_lease",
+		"pinned_away", "no_instance_serves", "two_primaries":
+		return SeverityCritical
+	case "no_cluster", "majority_at_risk", "server_given_up", "drained", "exposed", "port_bypassed", "refused_files", "local_data",
+		"few_descriptors", "shared_versions":
+		return SeverityNote
+	}
+	return SeverityWarning
+}
+
+// CompleteOldEvent adds the fields that an older server leaves out, also when it passes an event on.
+func CompleteOldEvent(e Event) Event {
+	if e.Code == "" && e.Kind == "worker" && strings.Contains(e.Text, " was replaced: ") {
+		e.Code = EventReplaced
+	}
+	if rest, found := strings.CutPrefix(e.Text, e.App+" on "); found && e.Nodes == nil && ParseKey(e.Finding).Code == "app_failed" {
+		nodes, _, _ := strings.Cut(rest, ":")
+		e.Nodes = strings.Split(nodes, ", ")
+	}
+	return e
+}
+
+// IsAboutOwnPort reports whether a finding says that clients can bypass a site at its app's own port.
+func (w Warning) IsAboutOwnPort() bool {
+	return w.Sites && (w.Code == "exposed" || w.Code == "" && w.Remedy == spec.CloseOwnPort)
+}
+
+// ReasonOf returns Error.Reason, or "".
+func ReasonOf(err error) string {
+	switch e, ok := errors.AsType[*Error](err); {
+	case !ok:
+	case e.Reason != "":
+		return e.Reason
+	case e.Code == CodeNotFound && strings.HasPrefix(e.Message, unknownRouteText):
+		return ReasonUnknownRoute
+	case e.Code == CodeFailed && strings.Contains(e.Message, "npm is not installed"):
+		return ReasonNoNPM
+	}
+	return ""
+}
+
+// unknownRouteText is how older clients recognise ReasonUnknownRoute.
+const unknownRouteText = "there is no route"
