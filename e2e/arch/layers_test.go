@@ -23,7 +23,7 @@ var layers = [][]component{
 	{{"node/dataplane/..."}},
 	{{"node/cluster/..."}, {"node/supervisor/..."}},
 	{{"node/address"}, {"node/bundle/..."}, {"node/reconcile"}, {"node/telemetry/..."}},
-	{{"node/api"}, {"node/config/...", "node/host/..."}},
+	{{"node/api/..."}, {"node/config/...", "node/host/..."}},
 	{{"mesh/..."}, {"balancer/..."}, {"store/..."}},
 }
 

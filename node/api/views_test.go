@@ -48,7 +48,7 @@ func TestUrgentFindingsComeFirst(t *testing.T) {
 	if want := "no_majority:c server_failed:c disk_full:c disk_low:c slow:w failing:w other:w drained:n"; strings.Join(got, " ") != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if w := (Warning{Code: "c", App: "a", Subject: "s\tt"}); ParseKey(w.Key()) != w {
+	if w := (Warning{Code: "c", App: "a", Subject: "s\tt"}); !reflect.DeepEqual(ParseKey(w.Key()), w) {
 		t.Errorf("got %+v, want %+v", ParseKey(w.Key()), w)
 	}
 }

@@ -23,7 +23,8 @@ func TestStandbyRemedy(t *testing.T) {
 		if strings.Contains(want, "http://") {
 			reason = "db-1: the serves command exited with code 127: /bin/sh: 1: " + serves + ": not found"
 		}
-		if got := standbyRemedy(spec.Service{Serves: serves}, reason); !strings.Contains(got, want) {
+		_, cause := api.NodeProgress{Standby: reason}.ReadStandby()
+		if got := chooseStandbyKind(spec.Service{Serves: serves}, cause).Remedy; !strings.Contains(got, want) {
 			t.Errorf("%q: %s", serves, got)
 		}
 	}

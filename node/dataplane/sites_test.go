@@ -108,7 +108,7 @@ func testSiteCarriesTheAppsSettings(t *testing.T, p *testPlane) {
 	app.Clients = spec.Clients{PerClient: 1, TrustedProxies: []string{"10.0.0.0/8"}}
 	s := p.requests.site(app, rules.Part{Web: app.Web}, siteFiles{})
 	check(t, "has hooks", s.Enter != nil && s.Judge != nil && s.Picker == p.Balancer.Picker("web"), true)
-	s.Enter, s.Judge, s.Picker = nil, nil, nil
+	s.Enter, s.Judge, s.ReleaseOf, s.Picker = nil, nil, nil, nil
 	check(t, "site", *s, web.Site{App: "web", Secure: true, Cookie: true, MaxBody: 7, Edge: web.Edge{Compress: true,
 		Patience: 3 * time.Second, Stopped: true, Clients: "ca", Workers: web.GRPC, SendsProxy: true,
 		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})

@@ -144,9 +144,11 @@ func (p *Plane) Answers() map[string]map[uint64]api.Answers {
 	for name, site := range t.byApp {
 		if now := site.current.Load(); now != nil {
 			out[name] = maps.Clone(now.answers)
+			app := spec.App{Name: name, Standing: spec.Standing{Created: now.created}}
 			a := now.answers[now.release]
-			a.Routes = p.Counters.Of(p.cluster.State().Apps.Named(name)).Routes.ListComparisons(now.release)
-			out[name][now.release] = a
+			if a.Routes = p.Counters.Of(app).Routes.ListComparisons(now.release); a.Routes != nil {
+				out[name][now.release] = a
+			}
 		}
 	}
 	return out

@@ -51,7 +51,7 @@ func TestFollowedEventsAreShownOnce(t *testing.T) {
 func TestSetWaitsForTheOwnersOfAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		vacant := api.Status{Addresses: []api.AddressStatus{{Address: "192.0.2.1", State: api.AddressVacant}},
-			Warnings: []api.Warning{{What: "for 192.0.2.1 no rights"}, {What: "for 192.0.2.10 no interface"}}}
+			Warnings: []api.Warning{{Subject: "192.0.2.1", What: "for 192.0.2.1 no rights"}, {What: "for 192.0.2.10 no interface"}}}
 		with := func(a api.AddressStatus) api.Status {
 			a.Address, a.MAC = "192.0.2.1", "mac"
 			return api.Status{Addresses: []api.AddressStatus{a}}

@@ -60,8 +60,8 @@ func startZone(t *testing.T, l *lab.Lab) zone {
 	if err := l.Inside(exec.Command("ip", "addr", "add", l.SpareIP(1)+"/24", "dev", "br0").Run); err != nil {
 		t.Fatal(err)
 	}
-	suite.ServeNames(t, l, l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
-	suite.ServeNames(t, l, l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
+	l.ServeNames(l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
+	l.ServeNames(l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
 	return z
 }
 

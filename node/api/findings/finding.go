@@ -67,7 +67,7 @@ func Merge(all []api.Warning) (merged []api.Warning) {
 	places := make(map[[3]string]int)
 	for _, w := range all {
 		w.Template = cmp.Or(w.Template, w.What)
-		same := [3]string{w.Key(), w.Template, w.Remedy}
+		same := [3]string{w.Code + " " + w.App, w.Template, w.Remedy}
 		i, known := places[same]
 		if !known {
 			places[same], merged = len(merged), append(merged, w)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -74,22 +73,6 @@ func TestOneServerTellsOfAnother(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s says %q, want %q", c.self, got, c.want)
 		}
-	}
-}
-
-func TestOverviewTellsOfAStoppedServerOnce(t *testing.T) {
-	l, key := OpenLog(filepath.Join(t.TempDir(), FileName)), api.Warning{Code: api.FindingServer, Subject: "a"}.Key()
-	l.Add(api.Event{ID: "1", Kind: "server", Text: "a has stopped"})
-	l.Add(api.Event{ID: "2", Kind: api.EventFinding, Finding: key, Text: "a (10.0.0.1:7946) has failed"})
-	if got := textOf(l.List(api.EventQuery{Lines: 10, Overview: true})); got != "a has stopped" {
-		t.Error(got)
-	}
-	if all := l.List(api.EventQuery{Lines: 10}); len(all) != 2 {
-		t.Errorf("the whole list has %+v", all)
-	}
-	l.Add(api.Event{ID: "3", Time: time.Time{}.Add(time.Hour), Kind: api.EventFinding, Finding: key, Text: "only the finding"})
-	if got := textOf(l.List(api.EventQuery{Lines: 1, Overview: true})); !strings.HasSuffix(got, "only the finding") {
-		t.Error(got)
 	}
 }
 

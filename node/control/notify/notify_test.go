@@ -254,7 +254,8 @@ func TestFindingOfAnAppEndsUnlessItsServerIsSilent(t *testing.T) {
 		want         bool
 	}{{"alive", "x on b:", true}, {"left", "x on a:", false}, {"failed", "x on a:", true}, {"failed", "x on ab:", false}} {
 		status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: c.status}}}
-		if got := isHidden(api.Warning{Code: "app_failed", App: "web", What: c.what}, status, nil); got != c.want {
+		nodes := api.CompleteOldEvent(api.Event{App: "x", Text: c.what, Finding: "app_failed"}).Nodes
+		if got := isHidden(api.Warning{Code: "app_failed", App: "x", Nodes: nodes}, status, nil); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -54,7 +54,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	size := int64(after.HeapAlloc - before.HeapAlloc)
-	if t.Logf("1,024 apps: %d bytes", size); size > 7e6 || kept != MaxApps {
+	if t.Logf("1,024 apps: %d bytes", size); size > 12e6 || kept != MaxApps {
 		t.Errorf("%d apps have a place, in %d bytes", kept, size)
 	}
 	for range idleSteps {

@@ -1,22 +1,19 @@
-package suite
+package lab
 
 import (
 	"net"
-	"testing"
 
 	"golang.org/x/net/dns/dnsmessage"
-
-	"meshnode/e2e/lab"
 )
 
 // ServeNames runs a name server at an address of the lab's client.
-func ServeNames(t *testing.T, l *lab.Lab, ip string, answer func(dnsmessage.Question) []dnsmessage.ResourceBody) {
-	t.Helper()
+func (l *Lab) ServeNames(ip string, answer func(dnsmessage.Question) []dnsmessage.ResourceBody) {
+	l.t.Helper()
 	var c net.PacketConn
 	if err := l.Inside(func() (err error) { c, err = net.ListenPacket("udp", ip+":53"); return err }); err != nil {
-		t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
+	l.t.Cleanup(func() { c.Close() })
 	go func() {
 		for b := make([]byte, 1500); ; {
 			n, from, err := c.ReadFrom(b)
