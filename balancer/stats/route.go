@@ -60,21 +60,30 @@ func (t *Timed) Add(other *Timed) {
 type Comparison struct {
 	Now      Outcomes `json:"now"`
 	HalfHour Outcomes `json:"half_hour"`
-	// Lately is the last minute before the release, and what former workers have answered since.
-	Lately Outcomes `json:"lately"`
+	Lately   Outcomes `json:"lately"` // the last minute before the release
+	// Beside is what former workers have answered since. They share an outage that begins during the rollout.
+	Beside Outcomes `json:"beside"`
 }
 
 // Plus returns the sum.
 func (c Comparison) Plus(other Comparison) Comparison {
-	return Comparison{c.Now.Plus(other.Now), c.HalfHour.Plus(other.HalfHour), c.Lately.Plus(other.Lately)}
+	return Comparison{c.Now.Plus(other.Now), c.HalfHour.Plus(other.HalfHour), c.Lately.Plus(other.Lately), c.Beside.Plus(other.Beside)}
 }
 
-// Before returns what the release has to match.
+// Before returns what the release has to match: the worst of the periods.
 func (c Comparison) Before() Outcomes {
-	if c.Lately.Failed >= 2 && c.Lately.FailedShare() > c.HalfHour.FailedShare() {
-		return c.Lately
+	worst := c.HalfHour.Plus(c.Beside)
+	for _, period := range []Outcomes{c.Lately.Plus(c.Beside), c.Beside} {
+		if period.Failed >= 2 && period.FailedShare() > worst.FailedShare() {
+			worst = period
+		}
 	}
-	return c.HalfHour
+	return worst
+}
+
+// HasRecovered reports whether so many requests in a row have succeeded that the release's rate of failures would hardly allow it.
+func (c Comparison) HasRecovered(successStreak uint64) bool {
+	return float64(successStreak)*c.Now.FailedShare() >= 7
 }
 
 // Failure is a request that has failed.

@@ -46,9 +46,9 @@ type RouteTable struct {
 	step     int
 	isPruned bool // in this step
 
-	release     uint64
-	releaseStep int
-	whole       Comparison
+	release  uint64
+	watchEnd int // the step at which the comparison ends
+	whole    Comparison
 }
 
 // Count counts a request.
@@ -59,9 +59,10 @@ func (t *RouteTable) Count(r *Request) {
 	if s.counts == nil {
 		s.counts = &routeCounts{}
 	}
+	streak := s.counts.failureStreak
 	if s.counts.count(r); r.HadWorker {
 		if r.Status >= 500 && r.Release > t.release {
-			s.counts.ofRefused, s.counts.refusedStep, s.counts.failureStreak = s.counts.ofRefused+1, t.step, 0
+			s.counts.ofRefused, s.counts.refusedStep, s.counts.failureStreak = s.counts.ofRefused+1, t.step, streak
 		}
 		t.compare(&s.counts.comparison, r)
 		if s != &t.root {
@@ -76,10 +77,10 @@ func (t *RouteTable) compare(c *Comparison, r *Request) {
 		one.Failed = 1
 	}
 	switch {
-	case r.Release > t.release: // refused, or not known
+	case r.Release > t.release || t.step >= t.watchEnd: // refused, not known, or no longer new
 	case r.Release != 0 && r.Release < t.release:
-		c.HalfHour, c.Lately = c.HalfHour.Plus(one), c.Lately.Plus(one)
-	case r.Release != 0 || c.Now.Requests < watchedRequests && t.step-t.releaseStep < watchedSteps:
+		c.Beside = c.Beside.Plus(one)
+	case r.Release != 0 || c.Now.Requests < watchedRequests:
 		c.Now = c.Now.Plus(one)
 	}
 }
@@ -258,14 +259,23 @@ func (t *RouteTable) forEachRoute(do func(name string, c *routeCounts)) {
 	}
 }
 
-// Advance ends a step, and forgets the routes that have had no request for half an hour. One with failures may stay for a day.
+// Advance ends a step, and forgets the routes that have had no request for half an hour. One with failures, or with figures of the
+// former release, may stay for a day.
 func (t *RouteTable) Advance() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.step, t.isPruned = t.step+1, false
-	t.forEachRoute(func(_ string, c *routeCounts) { c.advance(t.step) })
+	t.forEachRoute(func(_ string, c *routeCounts) {
+		if c.advance(t.step); t.step >= t.watchEnd {
+			c.comparison, t.whole = Comparison{}, Comparison{}
+		} else if now := &c.comparison.Now; now.Requests >= watchedRequests && c.comparison.HasRecovered(c.successStreak) {
+			t.whole.Now.Failed -= min(t.whole.Now.Failed, now.Failed)
+			now.Failed = 0 // else a single later failure would bring the finding back
+		}
+	})
 	t.prune(&t.root, func(c *routeCounts) bool {
-		return c.sumHalfHour().Requests == 0 && (len(c.failures) == 0 || t.size > maxSegments/2 || time.Since(c.failures[0].Time) > 24*time.Hour)
+		isNeeded := c.comparison.HalfHour.Requests > 0 || len(c.failures) > 0 && time.Since(c.failures[0].Time) < 24*time.Hour
+		return c.sumHalfHour().Requests == 0 && (!isNeeded || t.size > maxSegments/2)
 	})
 }
 
@@ -277,9 +287,12 @@ func (t *RouteTable) FollowRelease(release uint64) {
 		return
 	}
 	isRefused := release < t.release
-	t.release, t.releaseStep, t.whole = release, t.step, Comparison{}
+	if t.release, t.watchEnd, t.whole = release, t.step+watchedSteps, (Comparison{}); isRefused {
+		t.watchEnd = t.step // the release that is kept is not new
+	}
 	t.forEachRoute(func(name string, c *routeCounts) {
-		if c.failureStreak = 0; isRefused { // its failures must not excuse those of the next attempt
+		if isRefused { // its failures neither count against the release that is kept, nor excuse the next attempt
+			c.failureStreak -= min(c.failureStreak, c.comparison.Now.Failed)
 			c.ofRefused, c.refusedStep = c.ofRefused+c.comparison.Now.Failed, t.step
 		}
 		c.comparison = c.findBaseline(t.step)

@@ -103,6 +103,32 @@ func TestRefusedReleaseExcusesNoLaterOne(t *testing.T) {
 	}
 }
 
+func TestComparisonLastsWhileTheReleaseIsNew(t *testing.T) {
+	var table RouteTable
+	countRequest(&table, "GET /", 200)
+	table.FollowRelease(2)
+	for range 2 * slots * stepsInSlot {
+		table.Advance()
+	}
+	countRequest(&table, "GET /", 500)
+	if c := table.ListComparisons(2)["GET /"]; c.Before().Requests != 1 || c.Now.Failed != 1 {
+		t.Errorf("after a quiet hour: %+v", c)
+	}
+	for range 8 * watchedRequests {
+		countRequest(&table, "GET /", 200)
+	}
+	if table.Advance(); table.ListComparisons(2)["GET /"].Now.Failed > 0 {
+		t.Error("the failure still counts after the route has recovered")
+	}
+	countRequest(&table, "GET /", 500)
+	table.FollowRelease(3)
+	table.FollowRelease(2)
+	countRequest(&table, "GET /", 500)
+	if r := table.Report(nil)[0]; r.Comparison.Now.Failed > 0 || r.FailureStreak != 2 {
+		t.Errorf("after a refusal: %+v, and %d failures in a row", r.Comparison, r.FailureStreak)
+	}
+}
+
 func BenchmarkCountRoute(b *testing.B) {
 	var table RouteTable
 	r := Request{Method: []byte("GET"), Path: []byte("/api/orders/1234567/items"), Status: 200, HadWorker: true}

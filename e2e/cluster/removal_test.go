@@ -60,6 +60,7 @@ func TestDrainAndLeave(t *testing.T) {
 	nodes[2].Must("drain", "-undo", "h2")
 	awaitWorkers(t, nodes[0], "bot@h3 db@h2 shop@h1 shop@h2 shop@h3")
 
+	nodes[1].Must("exec", "-node", "h2", "shop", "--", "sh", "-c", "mkdir -p uploads && echo 1 >uploads/photo")
 	project.ExpectText(t, nodes[1].Must("leave"), "db is pinned to h2", "only h2 has what shop has written there to uploads")
 	nodes[0].Must("delete", "shop")
 	project.ExpectText(t, nodes[2].Must("leave"), "only h3 has the files in its shared/shop")

@@ -99,8 +99,8 @@ func TestFilesFollowTheirProjectIntoIsolation(t *testing.T) {
 	awaitInApp(t, n, "shop", "umask 077; mkdir -p uploads/a photos/a; echo old | tee uploads/a/1 photos/a/1", "old")
 	n.Must("snapshot", "save", "-shared", snapshot)
 	n.Must("start", "-n", "clock", "-i", "1", "-cwd", "/", "sleep 1000")
-	project.ExpectText(t, n.Run("set", "isolation=on"), "meshnode reload clock -user root")
-	n.Must("reload", "clock", "-user", "root")
+	project.ExpectText(t, n.Run("set", "isolation=on"), "-replace -user root")
+	n.Must("start", "-n", "clock", "-replace", "-user", "root", "sleep 1000")
 	n.Must("set", "isolation=on")
 	if r := n.Run("doctor"); r.Code != 2 || !strings.Contains(r.Out, "meshnode isolate") {
 		t.Errorf("doctor, before the restart: %+v", r)

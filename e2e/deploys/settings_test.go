@@ -3,6 +3,7 @@ package deploys
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"meshnode/e2e/lab"
@@ -78,6 +79,10 @@ func TestTwoSitesListenOnOnePort(t *testing.T) {
 	}
 	p.Apps("name: plain, script: server.js")
 	project.ExpectText(t, p.Deploy(1), "port 3000 is held by the app shop")
+	p.Release("3", 0, "-host", "plain.test")
+	if r := p.N.Must("status"); strings.Contains(r.Out+r.Err, "is not open") || !strings.Contains(r.Out, "plain.test") {
+		t.Errorf("after the app has got a host:\n%s%s", r.Out, r.Err)
+	}
 }
 
 func TestStepChangesTheFilesOfItsApp(t *testing.T) {

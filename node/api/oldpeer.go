@@ -78,6 +78,9 @@ func CompleteOldEvent(e Event) Event {
 	if e.Code == "" && e.Kind == "worker" && strings.Contains(e.Text, " was replaced: ") {
 		e.Code = EventReplaced
 	}
+	if e.Code == "" && e.Kind == "deploy" && e.Severity == SeverityWarning && !strings.Contains(e.Text, TakenBack) {
+		e.Code = EventRefused
+	}
 	if rest, found := strings.CutPrefix(e.Text, e.App+" on "); found && e.Nodes == nil && ParseKey(e.Finding).Code == "app_failed" {
 		nodes, _, _ := strings.Cut(rest, ":")
 		e.Nodes = strings.Split(nodes, ", ")
@@ -106,3 +109,8 @@ func ReasonOf(err error) string {
 
 // unknownRouteText is how older clients recognise ReasonUnknownRoute.
 const unknownRouteText = "there is no route"
+
+// IsUnknownField reports whether an older server has refused a request because of that field.
+func IsUnknownField(err error, name string) bool {
+	return CodeOf(err) == CodeInvalid && strings.Contains(err.Error(), fmt.Sprintf("unknown field %q", name))
+}

@@ -112,8 +112,12 @@ func findExpiringOperators(operators map[string]spec.Operator, now time.Time) (o
 	for _, name := range slices.Sorted(maps.Keys(operators)) {
 		o := operators[name]
 		notice := min(max((o.Expires-o.Created)/4, hour), 14*day)
-		if left := o.Expires - now.Unix(); left <= notice && left > -notice { // its end must not read as "resolved"
-			out = append(out, findings.OperatorExpiring.New(findings.Subject(name), time.Unix(o.Expires, 0).UTC().Format("2006-01-02 15:04 UTC")))
+		if left := o.Expires - now.Unix(); left <= notice {
+			w := findings.OperatorExpiring.New(findings.Subject(name), time.Unix(o.Expires, 0).UTC().Format("2006-01-02 15:04 UTC"))
+			if left < -notice { // it stays, because its end would read as "resolved"
+				w.Severity = api.SeverityNote
+			}
+			out = append(out, w)
 		}
 	}
 	return out

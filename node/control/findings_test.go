@@ -34,7 +34,7 @@ note 0s db is open
 
 func TestLowResources(t *testing.T) {
 	for free, want := range map[api.Free]int{{Memory: 20 << 20, MemoryShare: 0.02, Disk: 1 << 30, DiskShare: 0.04}: 2,
-		{Memory: 100 << 20, MemoryShare: 0.2, Disk: 100 << 30, DiskShare: 0.02}: 0} {
+		{Memory: 100 << 20, MemoryShare: 0.2, Disk: 100 << 30, DiskShare: 0.02}: 1} {
 		if got := resourceWarnings("h1", &free); len(got) != want {
 			t.Errorf("%+v: %+v", free, got)
 		}

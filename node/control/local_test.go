@@ -45,14 +45,14 @@ func TestProgressOfSleepingSpareAndLateSlots(t *testing.T) {
 
 func TestCheckWarning(t *testing.T) {
 	for busy, want := range map[supervisor.Busy]string{
-		{}:                                     "",
-		{Ill: "500", AllFail: true}:            "web: no worker is healthy, so all keep serving: 500",
-		{Ill: "500"}:                           "web/3 on a gets no connections: 500",
-		{Doubt: "the check can no longer log in: "}: "web on a will get no connections after its next restart",
-		{Doubt: "slow"}:                        "web on a keeps its connections",
+		{}:                          "",
+		{Ill: "500", AllFail: true}: "web: no worker is healthy, so all keep serving: 500",
+		{Ill: "500"}:                "web/3 on a gets no connections: 500",
+		{Doubt: "no", Cause: spec.StandbyNoLogin}: "web on a will get no connections after its next restart",
+		{Doubt: "slow"}: "web on a keeps its connections",
 	} {
 		got, failing := checkWarning(supervisor.Status{App: "web", Slot: 3, Busy: busy}, "a")
-		if failing != (want != "") || !strings.HasPrefix(got.What, want) || got.App != "web" {
+		if failing != (want != "") || !strings.HasPrefix(got.What, want) || failing && got.App != "web" {
 			t.Errorf("%+v: got %+v, %v; want %q", busy, got, failing, want)
 		}
 	}

@@ -3,7 +3,6 @@ package control
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 	"os"
 	"slices"
@@ -93,7 +92,7 @@ func (c *overview) checkIsolation(value string) error {
 		return nil
 	}
 	present := cmp.Or(api.Caller{UID: os.Geteuid()}.Named().User, strconv.Itoa(os.Geteuid()))
-	return api.Errorf(api.CodeConflict, fmt.Sprintf("deploy each, or name its user: meshnode reload %s -user %s", api.Word(names[0]), present),
+	return api.Errorf(api.CodeConflict, "deploy each, or name its user: in its app file, or by start with -replace -user "+present,
 		"with a new user, apps that were not deployed could lose access to their files: %s", strings.Join(names, ", "))
 }
 

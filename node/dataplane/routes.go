@@ -202,6 +202,7 @@ func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 		r.held[k] = make(map[string]bool)
 	}
 	r.held[k][w.ID] = true
+	r.opened(k) // a site does without a port that it has missed before it had hosts
 	r.republish(w)
 	if _, ok := r.data[k]; !ok {
 		r.data[k] = first{q.Data, q.Address, q.Port, len(r.data)}

@@ -169,7 +169,7 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 
 // suggestBuild adds a remedy to the error about an app file, if a build may make what is missing.
 func (f *deployFlags) suggestBuild(p *project.Project, err error) error {
-	if m, _ := project.ReadManifest(p.Root); m.Scripts["build"] != "" && strings.Contains(err.Error(), "script: there is no") {
+	if m, _ := project.ReadManifest(p.Root); m.Scripts["build"] != "" && errors.Is(err, appfile.ErrNoScript) {
 		p.Say("if the build makes the script, add -build 'npm run build', or -build-on server")
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/node/config/foldername"
 	"meshnode/node/reconcile"
@@ -111,12 +112,24 @@ func confirmLoss(ctx context.Context, c *console, client *api.Client, node strin
 
 func listLosses(ctx context.Context, client *api.Client, status api.Status, node string) []string {
 	apps, err := client.Apps(ctx, appNames(status))
-	losses := onlyOn(node, status, apps)
+	losses := onlyOn(node, status, apps, findEmptyProjects(ctx, client, status, node))
 	if err != nil {
 		losses = []string{fmt.Sprintf("it is not known which apps and data only %s has: %v", node, err)}
 	}
 	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // without them, that warning is left out
 	return append(losses, primariesOn(node, workers)...)
+}
+
+// findEmptyProjects returns those that are known to have written nothing to their shared paths on a server.
+func findEmptyProjects(ctx context.Context, client *api.Client, status api.Status, node string) (names []string) {
+	all, _ := api.Ask(ctx, client, api.OpProjects, api.None{}) // without an answer, each may have files there
+	m := servers.FindMember(status, node)
+	for _, p := range all.Projects {
+		if all.Recording && m.Uptime > 0 && !m.Temporary && len(all.Data[p.Name][node]) == 0 {
+			names = append(names, p.Name)
+		}
+	}
+	return names
 }
 
 func confirmLosses(c *console, losses []string, yes bool) bool {
@@ -131,7 +144,7 @@ func confirmLosses(c *console, losses []string, yes bool) bool {
 }
 
 // onlyOn says which apps and which data the cluster lacks without a server.
-func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
+func onlyOn(node string, status api.Status, apps api.Apps, emptyProjects []string) (losses []string) {
 	at := slices.IndexFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node })
 	if at < 0 {
 		return nil
@@ -159,6 +172,9 @@ func onlyOn(node string, status api.Status, apps api.Apps) (losses []string) {
 	for _, project := range slices.Sorted(maps.Keys(paths)) {
 		if all := slices.Compact(slices.Sorted(slices.Values(paths[project]))); len(all) > 0 {
 			others = slices.DeleteFunc(others, func(folder string) bool { return folder == foldername.Of(project) })
+			if slices.Contains(emptyProjects, project) {
+				continue
+			}
 			loss := fmt.Sprintf("only %s has what %s has written there to %s", node, project, strings.Join(all, ", "))
 			if m.Temporary {
 				loss += "; it is temporary, so no snapshot has a copy"

@@ -87,6 +87,7 @@ func (f *deployFlags) loadAsProject(ctx context.Context, c *console, client *api
 	f.file.aliases = nil
 	if apps, unread = f.load(ctx, &first, client, in); unread == nil {
 		folder := f.file.describeFile(filepath.Dir(c.path(in.args[0])), in.args[0], slices.Clone(apps))
+		f.app.ChooseSite(apps, len(folder.allNames))
 		for i, app := range apps {
 			if withFlags, err := f.app.Override(app, c.environ, true); err == nil {
 				folder.apps[i] = withFlags

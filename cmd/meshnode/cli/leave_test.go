@@ -99,7 +99,7 @@ func TestWhatOnlyOneServerHas(t *testing.T) {
 			"only a has what shop has written there to db, up; meshnode snapshot save -shared keeps a copy"},
 	} {
 		app := spec.App{Care: c.care, Standing: spec.Standing{Placed: c.placed}}
-		if got := strings.Join(onlyOn("a", shopStatus(), api.Apps{"web": app}), "\n"); got != c.want {
+		if got := strings.Join(onlyOn("a", shopStatus(), api.Apps{"web": app}, nil), "\n"); got != c.want {
 			t.Errorf("%+v: got %q, want %q", app.Placement, got, c.want)
 		}
 	}

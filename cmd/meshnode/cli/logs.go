@@ -46,6 +46,8 @@ func logsVerb() verb {
 				query := f.ask(in)
 				if query.Follow && (query.Around > 0 || !query.Until.IsZero()) {
 					return usagef("-until and -around are for past lines; leave out -follow")
+				} else if query.Around > 0 && query.Grep == "" {
+					return usagef("-around shows the lines around a match; add -grep")
 				} else if !query.Until.IsZero() && query.Until.Before(query.Since) {
 					return usagef("-until is before -since")
 				}
@@ -96,6 +98,8 @@ func (f *logFlags) ask(in input) api.LogQuery {
 		if q.Lines = min(15*(1+2*q.Around), api.MaxLogLines); !q.Since.IsZero() {
 			q.Lines = api.MaxLogLines
 		}
+	} else if q.Around > 0 { // room for the lines around each match
+		q.Lines = min(q.Lines*(1+2*q.Around), api.MaxLogLines)
 	}
 	if apps := append(slices.Clone(in.args), in.after...); !slices.Contains(apps, allApps) {
 		q.Apps = apps

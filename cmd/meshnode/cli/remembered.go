@@ -29,6 +29,9 @@ func (f *deployFlags) rememberOwn(ctx context.Context, c *console, client *api.C
 	if err := remember(c, p.Apps, p.Have, f.app); err != nil {
 		return err
 	}
+	if !f.app.ChooseSite(p.Apps, len(f.file.header.Names)) && f.app.Says("host") {
+		c.say("warning: -host is not used, as it is not clear which app is the site; give that app hosts in %s", p.File)
+	}
 	for i := range p.Apps {
 		app := &p.Apps[i]
 		if *app, err = f.app.Override(*app, c.environ, true); err != nil {

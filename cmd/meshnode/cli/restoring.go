@@ -284,7 +284,7 @@ func (r *restoration) change(from *snapshotFile, servers successors) appVerb {
 			}
 			request := api.StartRequest{App: want, Replace: old.Name != "", Restored: servers.restored(r.saved[name])}
 			changed, err := rollout.Put(ctx, client, old, request)
-			if api.CodeOf(err) == api.CodeInvalid && strings.Contains(err.Error(), `unknown field "restored"`) { // an older node
+			if api.IsUnknownField(err, "restored") {
 				request.Restored = nil
 				changed, err = rollout.Put(ctx, client, old, request)
 			}

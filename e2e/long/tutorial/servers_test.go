@@ -113,7 +113,8 @@ func TestUntidyServers(t *testing.T) {
 	w.await("grep 'inner: waiting for another program that uses apt' ~/log || ! cat ~/log")
 	t.Log(w.must("ssh root@web-2 'echo >/run/go'; wait $adding; code=$?; cat ~/log; [ $code = 0 ]"))
 	w.expectOneCluster()
-	w.follow(block{code: "meshnode members -addr ssh://admin@web-3", output: "inner 10.0.0.2:7946 ... a ..."})
+	w.follow(block{code: "meshnode members -addr ssh://admin@web-3", output: "inner 10.0.0.2:7946 alive ..."})
+	w.must(`meshnode members -json | grep -c '"zone": *"a"' | grep -x 3`)
 	w.must(`! { cat ~/log; ssh root@web-3 'journalctl; ps axww'; } | grep -F -e "$MESHNODE_SUDO_PASSWORD" -f ~/.config/meshnode/prod.key`)
 }
 

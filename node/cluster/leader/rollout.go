@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -125,31 +124,13 @@ func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, befo
 		}
 		return out
 	}
-	now, before = sum(app.Release), sum(app.Rollout.Stable)
 	routes := make(map[string]stats.Comparison)
 	for _, l := range all {
 		for name, c := range l.Answers[app.Name][app.Release].Routes {
 			routes[name] = routes[name].Plus(c)
 		}
 	}
-	if usual := routes[stats.WholeSite].Before(); usual.Requests > before.Requests && before.Failed <= usual.Failed {
-		before = reconcile.Answered(usual)
-	}
-	if name := findWorseRoute(routes); name != "" && !reconcile.Worse(now, before) {
-		return reconcile.Answered(routes[name].Now), reconcile.Answered(routes[name].Before()), " to " + name
-	}
-	return now, before, ""
-}
-
-// findWorseRoute leaves out routes that have not worked before. Else any visitor could have a release refused.
-func findWorseRoute(routes map[string]stats.Comparison) string {
-	for _, name := range slices.Sorted(maps.Keys(routes)) {
-		now, before := reconcile.Answered(routes[name].Now), reconcile.Answered(routes[name].Before())
-		if name != stats.WholeSite && before.Requests >= before.Failed+3 && reconcile.Worse(now, before) {
-			return name
-		}
-	}
-	return ""
+	return chooseComparison(sum(app.Release), sum(app.Rollout.Stable), routes)
 }
 
 // peers is the picture of the nodes. A member counts once it is a server of the configuration: until then it cannot know the release.

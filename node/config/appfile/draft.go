@@ -53,7 +53,10 @@ func (d *draft) problem(line int, key string, err error) {
 		key = clip(key) + ": "
 	}
 	for _, one := range strings.Split(err.Error(), "\n") {
-		d.file.problems = append(d.file.problems, fmt.Errorf("%s: app %s: %s%s", d.file.place(line), d.label, key, one))
+		if one != err.Error() {
+			err = errors.New(one)
+		}
+		d.file.problems = append(d.file.problems, fmt.Errorf("%s: app %s: %s%w", d.file.place(line), d.label, key, err))
 	}
 }
 

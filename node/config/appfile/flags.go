@@ -15,6 +15,7 @@ import (
 
 // Flags are the options of an app that stand on a command line.
 type Flags struct {
+	site string // see ChooseSite
 	choices
 	Servers Cluster // Servers is what is known of them. Of its fields, Elsewhere, Unbuilt and Cores count.
 	set     *flag.FlagSet

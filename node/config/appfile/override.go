@@ -46,7 +46,8 @@ func isVariable(word string) bool { return strings.Contains(word, "=") || string
 func (f *Flags) Empty() bool { return len(f.said.typed) == 0 }
 
 // Override returns the app as the flags change it, with each changed setting marked as an override. An empty value, or a variable that is
-// removed, ends the override. Beside a file only variables and hosts count, and hosts only for apps that have some.
+// removed, ends the override. Beside a file only variables and hosts count, and hosts only for apps that have some, or the one
+// of ChooseSite.
 func (f *Flags) Override(app spec.App, environ []string, besideFile bool) (spec.App, error) {
 	out := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 	out.app, out.instances, out.environ = app.Clone(), "", environ
@@ -67,7 +68,7 @@ func (f *Flags) Override(app spec.App, environ []string, besideFile bool) (spec.
 				out.app = out.app.WithSetting(key+variable, spec.App{})
 			}
 			marks[key+variable] = !removed
-		case key == spec.HostsOverride && besideFile && len(app.Web.Hosts) == 0:
+		case key == spec.HostsOverride && besideFile && len(app.Web.Hosts) == 0 && app.Name != f.site:
 			continue
 		default:
 			marks[key] = marks[key] || t.word != ""
@@ -77,6 +78,19 @@ func (f *Flags) Override(app spec.App, environ []string, besideFile bool) (spec.
 		}
 	}
 	return out.overridden(marks)
+}
+
+// ChooseSite finds the app that -host means in a file without hosts: the only one that keeps running. It reports whether any app takes
+// the flag. all is the number of apps in the file.
+func (f *Flags) ChooseSite(apps []spec.App, all int) bool {
+	if f.site = ""; slices.ContainsFunc(apps, func(app spec.App) bool { return len(app.Web.Hosts) > 0 }) {
+		return true
+	}
+	lasting := slices.DeleteFunc(slices.Clone(apps), func(app spec.App) bool { return app.LooksLikeStep() || app.Job() })
+	if len(lasting) == 1 && len(apps) >= all {
+		f.site = lasting[0].Name
+	}
+	return f.site != ""
 }
 
 // Variables returns an app with the plain variables that the flags set or remove.

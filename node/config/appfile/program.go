@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -247,6 +248,9 @@ func (p programs) pinned(name, version string) (string, error) {
 	return "", fmt.Errorf("%s %s is not at %s; install it with nvm, or name the path of the program with %s", name, version, path, p.Key)
 }
 
+// ErrNoScript begins the error about a script that does not exist.
+var ErrNoScript = errors.New("there is no")
+
 // missing names the path that was looked for and the nearest name beside it.
 func (p programs) missing(what string) error {
 	path := what
@@ -256,7 +260,7 @@ func (p programs) missing(what string) error {
 	folder := filepath.Dir(path)
 	entries, err := os.ReadDir(folder)
 	if err != nil {
-		return fmt.Errorf("there is no folder %s", folder)
+		return fmt.Errorf("%w folder %s", ErrNoScript, folder)
 	}
 	var files []string
 	for _, e := range entries {
@@ -265,9 +269,9 @@ func (p programs) missing(what string) error {
 		}
 	}
 	if near := config.Nearest(filepath.Base(path), files); near != "" {
-		return fmt.Errorf("there is no file %s; did you mean %s?", path, near)
+		return fmt.Errorf("%w file %s; did you mean %s?", ErrNoScript, path, near)
 	}
-	return fmt.Errorf("there is no file %s", path)
+	return fmt.Errorf("%w file %s", ErrNoScript, path)
 }
 
 // lookPath finds a program in PATH, in its absolute folders alone.

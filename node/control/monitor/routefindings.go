@@ -31,10 +31,9 @@ func (s *routeSum) alwaysFails() bool {
 	return failures >= stats.KeptFailures && sinceSuccess >= burst && s.HalfHour.Failed > 0
 }
 
-// stillFails is false when so many requests have succeeded that the release's rate of failures would hardly allow it.
 func (s *routeSum) stillFails() bool {
 	return slices.ContainsFunc(s.parts, func(r stats.Route) bool {
-		return r.HalfHour.Failed > 0 && float64(r.SuccessStreak)*s.Comparison.Now.FailedShare() < 7
+		return r.HalfHour.Failed > 0 && !s.Comparison.HasRecovered(r.SuccessStreak)
 	})
 }
 

@@ -19,6 +19,8 @@ type Change struct {
 	Text    string      `json:"text"`
 	Cluster string      `json:"cluster"`
 	Finding api.Warning `json:"finding"`
+
+	isEscalation bool // its beginning was told before, as a warning
 }
 
 const (
@@ -59,8 +61,9 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 		}
 		hasTurnedCritical := w.Severity == api.SeverityCritical && f.first.Severity != w.Severity
 		if (!f.told || hasTurnedCritical) && isWorthTelling(w) && min(now.Sub(w.Since), now.Sub(f.doubted)) >= settleTime {
-			f.told, f.first = true, w
-			changes = append(changes, f.describeStart(status.Cluster))
+			c := f.describeStart(status.Cluster)
+			c.isEscalation, f.told, f.first = f.told, true, w
+			changes = append(changes, c)
 		}
 	}
 	for key, f := range t {
@@ -76,14 +79,14 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 			delete(t, key)
 			f.Severity = f.first.Severity // a receiver may route by it
 			text := fmt.Sprintf("over after %s: %s", f.gone.Sub(f.Since).Round(time.Second), f.first.What)
-			changes = append(changes, Change{resolved, text, status.Cluster, f.Warning})
+			changes = append(changes, Change{Event: resolved, Text: text, Cluster: status.Cluster, Finding: f.Warning})
 		}
 	}
 	return changes
 }
 
 func (f *tracked) describeStart(cluster string) Change {
-	return Change{started, f.What, cluster, f.Warning}
+	return Change{Event: started, Text: f.What, Cluster: cluster, Finding: f.Warning}
 }
 
 // isInMinority reports whether this server may be the one that is cut off. All that it sees of the others may then be wrong.

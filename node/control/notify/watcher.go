@@ -175,7 +175,7 @@ func (w *Watcher) sendRefusals(cluster string) {
 
 func describeOnce(w api.Warning, cluster string) Change {
 	w.Template, w.Since = "", time.Now().UTC().Truncate(time.Second)
-	return Change{happened, w.What, cluster, w}
+	return Change{Event: happened, Text: w.What, Cluster: cluster, Finding: w}
 }
 
 // SendTest sends one message at once, and returns the receiver's response.

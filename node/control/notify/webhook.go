@@ -78,7 +78,7 @@ func (w *webhook) deliver(ctx context.Context, c Change) {
 	if len(w.untold) >= maxQueued { // their ends were another server's to tell
 		clear(w.untold)
 	}
-	w.untold[key] = true
+	w.untold[key] = w.untold[key] || !c.isEscalation
 	for attempt := range maxAttempts {
 		if c.Event == started && attempt > 0 && w.isOver(ctx, key) { // an alarm about what is over would only wake somebody
 			return

@@ -43,14 +43,17 @@ function titleOf(f) {
   return titles[f.code] ?? `${f.app || f.subject || 'The cluster'} needs attention`;
 }
 
-function drawHeadline(status, view, first) {
+function drawHeadline({ status, routes = [] }, view, first) {
   const app = status.apps.find((a) => a.app === (view.app || first?.app));
   if (view.app && !app) return [el('h1', {}, `There is no app ${view.app}`)];
   const causes = Object.entries(app?.requests?.causes ?? {}).map(([cause, n]) => `${cause} ${n}`).join(', ');
   const own = view.app && causes && el('p', { class: 'dim' }, `Error responses of meshnode's own since its start: ${causes}`);
   if (first) {
+    const route = routes.find((r) => r.app === first.app && r.route === first.routes?.[0] && r.failures.length > 0);
     return [el('h1', {}, mark(first.severity ?? 'warning'), titleOf(first)), el('p', { class: 'finding' }, first.what),
-      el('p', { class: 'dim' }, [about(first), first.remedy].filter(Boolean).join('; ')), trafficFigures(app?.requests), own,
+      el('p', { class: 'dim' }, [about(first), first.remedy].filter(Boolean).join('; ')),
+      first.code !== 'route_failing' && trafficFigures(app?.requests), own,
+      route && el('p', {}, el('a', { href: failureLink(route, route.failures[0], view) }, 'See what the worker has printed')),
       app && !view.app && el('a', { href: link({ ...view, app: app.app }) }, `Look at ${app.app}`)];
   }
   if (app) {
@@ -65,7 +68,7 @@ function drawHeadline(status, view, first) {
 }
 
 function drawFindings(findings, view) {
-  return findings.length > 0 && el('ul', {}, findings.slice(0, maxRows).map((f) => el('li', {}, mark(f.severity ?? 'warning'),
+  return findings.length > 0 && el('ul', { class: findings.length > 3 ? 'many' : undefined }, findings.slice(0, maxRows).map((f) => el('li', {}, mark(f.severity ?? 'warning'),
     el('div', {}, el('p', { class: 'finding' }, f.what),
       el('p', { class: 'dim' }, [f.severity !== 'note' && about(f), f.remedy].filter(Boolean).join('; ')),
       f.app && !view.app && el('a', { href: link({ ...view, app: f.app }) }, `Look at ${f.app}`)))));
@@ -107,18 +110,24 @@ function workerRow(w) {
 }
 
 // The link holds the failure itself, so that newer ones do not replace it while it is read.
+const failureLink = (r, failure, view) =>
+  `${link({ ...view, app: r.app })}&${new URLSearchParams({ route: r.route, failure: JSON.stringify(failure) })}`;
+
 function routeRow(r, view) {
-  const failure = r.failures[0] && `${link({ ...view, app: r.app })}&${new URLSearchParams({ route: r.route, failure: JSON.stringify(r.failures[0]) })}`;
+  const failure = r.failures[0] && failureLink(r, r.failures[0], view);
   return { severity: r.failed > r.requests / 20 ? 'warning' : 'good',
     cells: [failure ? el('a', { href: failure }, r.route) : r.route, String(r.requests), String(r.failed), latency(r.p50_seconds),
       latency(r.p99_seconds), latency(r.seconds)] };
 }
 
-function drawFailure(lines, view) {
+function drawFailure({ failure_logs: lines = [], routes = [] }, view) {
+  const route = routes.find((r) => r.route === view.route);
   const f = JSON.parse(view.failure);
   return [el('h2', {}, `${view.route}: status ${f.status} ${f.cause ?? ''} at ${clock(f.time, true)}`),
     el('p', { class: 'dim' }, `Request ${f.request_id}, worker ${f.worker ?? '?'} on ${f.node}. `, el('a', { href: link(view) }, 'Close')),
-    el('pre', {}, lines.map((l) => `${uncoloured(l.text)}\n`).join('') || 'The worker has printed nothing at that moment.')];
+    el('pre', {}, lines.map((l) => `${uncoloured(l.text)}\n`).join('') || 'The worker has printed nothing at that moment.'),
+    route && el('p', { class: 'dim' }, 'Last failures:',
+      route.failures.flatMap((other) => [' ', el('a', { href: failureLink(route, other, view) }, clock(other.time, true))]))];
 }
 
 function releaseRow(r) {
@@ -149,7 +158,7 @@ function drawEvents(events) {
   }
   return [el('h2', {}, 'Events'), el('ul', {}, [...groups.values()].slice(0, 14).map(({ event, count }) => el('li', {},
     el('time', { datetime: event.time }, clock(event.time)), mark(severityOf(event)),
-    el('span', {}, event.text, count > 1 && el('span', { class: 'dim' }, ` (and ${count - 1} more)`)))))];
+    el('span', { class: 'brief', title: event.text }, event.text, count > 1 && el('span', { class: 'dim' }, ` (and ${count - 1} more)`)))))];
 }
 
 function draw(data, view) {
@@ -160,9 +169,9 @@ function draw(data, view) {
   document.title = `${first ? `${shapes[first.severity ?? 'warning']} ${titleOf(first)}` : view.app || 'All is well'} · ${name}`;
   show('header', el('b', {}, view.app ? [el('a', { href: link({ span: view.span }) }, name), ` / ${view.app}`] : name),
     el('span', { class: 'dim' }, `from ${status.node} at ${clock(Date.now(), true)}`));
-  show('headline', drawHeadline(status, view, first));
+  show('headline', drawHeadline(data, view, first));
   show('findings', drawFindings(findings.filter((f) => f !== first), view));
-  show('failure', view.failure && drawFailure(data.failure_logs ?? [], view));
+  show('failure', view.failure && drawFailure(data, view));
   show('charts', drawCharts(data, view));
   show('tables', drawTables(data, view));
   show('events', drawEvents(data.events ?? []));
