@@ -145,7 +145,8 @@ func (c *routeCounts) noteFailure(r *Request) {
 		c.failureStreak, c.successStreak = c.failureStreak+1, 0
 	}
 	c.failures = slices.Insert(c.failures[:min(len(c.failures), KeptFailures-1)], 0,
-		Failure{Time: now, Seconds: r.Took.Seconds(), Status: r.Status, Cause: r.Cause, Node: r.Node, Worker: r.Worker, RequestID: string(r.ID)})
+		Failure{Time: now, Seconds: r.Took.Seconds(), Status: r.Status, Cause: r.Cause, Node: r.Node, Worker: r.Worker,
+			RequestID: string(r.ID)})
 }
 
 func (c *routeCounts) noteSuccess(now time.Time) {

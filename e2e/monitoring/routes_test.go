@@ -55,7 +55,8 @@ func TestFailingRouteIsNamed(t *testing.T) {
 			why, all := n.Must("routes", "shop", "POST /checkout"), n.Must("routes", "-json")
 			project.ExpectText(t, why, "at chargeCard", "h2")
 			project.ExpectText(t, all, `"GET /products/:id"`, `"GET /search"`, `"worker": "`)
-			if strings.Contains(all.Out, "hunter") || strings.Contains(why.Out, "\x1b[2J") || strings.Contains(all.Out, `"request_id": ""`) {
+			if strings.Contains(all.Out, "hunter") || strings.Contains(why.Out, "\x1b[2J") ||
+				strings.Contains(all.Out, `"request_id": ""`) {
 				t.Errorf("a query or a terminal code is shown, or an ID is missing:\n%s%s", all.Out, why.Out)
 			}
 			project.ExpectText(t, n.Must("logs", "-since", "7d", "-grep", "no payment", "-around", "1"), "at chargeCard")

@@ -77,7 +77,8 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 	return api.Change{Index: index}, err
 }
 
-// checkIsolation refuses to take an app's files from it. Those of an app that runs in place may be anywhere, so no server can hand them over.
+// checkIsolation refuses to take an app's files from it. Those of an app that runs in place may be anywhere, so no server can hand them
+// over.
 func (c *overview) checkIsolation(value string) error {
 	if value != spec.IsolationOn || c.cluster.State().Setting(spec.SettingIsolation) == value {
 		return nil

@@ -85,7 +85,8 @@ func standbyWarnings(all map[string]api.LocalStatus, apps spec.Apps) []api.Warni
 		for _, node := range nodes {
 			if reason, cause := all[node].Progress[app].ReadStandby(); cause == spec.StandbyConflict {
 				keptOut = []string{node, reason}
-				conflicts = append(conflicts, findings.TwoPrimaries.New(findings.About{App: app, Nodes: []string{node}, Standby: true}, reason))
+				conflicts = append(conflicts, findings.TwoPrimaries.New(findings.About{App: app, Nodes: []string{node}, Standby: true},
+					reason))
 			} else if reason != "" && len(reasons) < maxReasons {
 				reasons, causes = append(reasons, node+": "+reason), append(causes, cause)
 			}

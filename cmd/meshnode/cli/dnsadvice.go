@@ -16,7 +16,10 @@ import (
 // adviseDNS prints the records that a deploy's hosts lack. It checks those that are new or have no certificate, so that a site behind a
 // CDN hears of it only once.
 func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) {
-	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool { return slices.ContainsFunc(change.Want.Web.Hosts, dns.IsDomain) }) {
+	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool {
+		return slices.ContainsFunc(change.Want.Web.Hosts,
+			dns.IsDomain)
+	}) {
 		return
 	}
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
@@ -27,7 +30,8 @@ func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, 
 	for _, change := range plan.Changes {
 		for _, host := range change.Want.Web.Hosts {
 			lacksCertificate := func(w api.Warning) bool { return w.Code == "certificate_missing" && w.Subject == host }
-			if dns.IsDomain(host) && (!slices.Contains(change.Before.Web.Hosts, host) || slices.ContainsFunc(status.Warnings, lacksCertificate)) {
+			if dns.IsDomain(host) && (!slices.Contains(change.Before.Web.Hosts, host) ||
+				slices.ContainsFunc(status.Warnings, lacksCertificate)) {
 				ordersCertificate[host] = cmp.Or(change.Want.Web.TLS, spec.TLSAuto) == spec.TLSAuto
 			}
 		}

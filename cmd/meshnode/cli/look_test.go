@@ -158,7 +158,8 @@ func TestLogs(t *testing.T) {
 	term.expect(t, "logs -raw /(mail)|(other)/", exitDone, "trouble\n", "")
 	term.expect(t, "logs -n -1", exitFailed, "", "meshnode: -n: \"-1\" is no number of lines\nsee: meshnode help logs\n")
 	term.expect(t, "logs api mailer -since 10m -grep x -worker 2 -nostream -f", exitDone, "api|2@web-1 | listening <3000>\nmailer|0@web-2 | trouble\n", "")
-	term.expect(t, "logs -since never", exitFailed, "", "meshnode: -since: \"never\" is no time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'\nsee: meshnode help logs\n")
+	term.expect(t, "logs -since never", exitFailed, "",
+		"meshnode: -since: \"never\" is no time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'\nsee: meshnode help logs\n")
 	term.expect(t, "logs -grep (", exitRefused, "", "meshnode: the pattern is no regular expression: error parsing regexp: missing closing ): `(`\n")
 	term.expect(t, "logs -f api", exitFailed, "api|2@web-1 | listening <3000>\n", "meshnode: the node has stopped sending; look with: meshnode status\n")
 }

@@ -62,7 +62,8 @@ func (c *console) newcomer() bool {
 func (c *console) sets() bool {
 	return slices.ContainsFunc(c.environ, func(kv string) bool {
 		name, value, _ := strings.Cut(kv, "=")
-		return strings.HasPrefix(name, config.EnvPrefix) && name != config.EnvPrefix+"CONTEXT" && name != config.EnvPrefix+"SUDO_PASSWORD" &&
+		return strings.HasPrefix(name, config.EnvPrefix) && name != config.EnvPrefix+"CONTEXT" &&
+			name != config.EnvPrefix+"SUDO_PASSWORD" &&
 			value != ""
 	})
 }

@@ -103,7 +103,8 @@ func findRoute(routes []api.SiteRoute, wanted string) (fitting api.SiteRoute, fa
 		}
 		if strings.EqualFold(name, wanted) {
 			return r, 0
-		} else if fits, _ := path.Match(strings.ReplaceAll(name, ":id", "*"), strings.TrimSuffix(wanted, "/")); fits && fitting.Route == "" {
+		} else if fits, _ := path.Match(strings.ReplaceAll(name, ":id", "*"), strings.TrimSuffix(wanted, "/")); fits &&
+			fitting.Route == "" {
 			fitting = r
 		}
 	}

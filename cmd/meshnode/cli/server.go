@@ -54,7 +54,8 @@ func serverVerb() verb {
 		},
 		declare: func(fs *flag.FlagSet) action {
 			f := &serverFlags{AddOptions: servers.AddOptions{Flags: setup.Variables{}}}
-			fs.StringVar(&f.context, "context", "", "`name` context of the cluster; a new name founds one (default the one in use, or prod)")
+			fs.StringVar(&f.context, "context", "",
+				"`name` context of the cluster; a new name founds one (default the one in use, or prod)")
 			fs.StringVar(&f.keyFile, "key-file", "", "`file` cluster key for a new cluster, such as that of a backup")
 			fs.BoolVar(&f.OpenFirewall, "open-firewall", false, "add: open the needed ports in ufw or firewalld")
 			fs.BoolVar(&f.Force, "force", false, "go on despite a problem whose message offers this")

@@ -210,7 +210,8 @@ func (s *server) grantSocket() error {
 	if granted {
 		s.say(s.account.name + " may run meshnode's commands without a password, which equals the rights of root")
 	} else if err == nil {
-		s.say(fmt.Sprintf("warning: for other commands, run there: sudo setfacl -m u:%s:rw %s/%s", s.account.name, s.DataDir, config.SocketName))
+		s.say(fmt.Sprintf("warning: for other commands, run there: sudo setfacl -m u:%s:rw %s/%s", s.account.name, s.DataDir,
+			config.SocketName))
 	}
 	return err
 }

@@ -54,8 +54,10 @@ func checkServing(before, now api.Status) error {
 	}
 	for _, app := range now.Apps {
 		i := slices.IndexFunc(before.Apps, func(old api.AppStatus) bool { return old.App == app.App })
-		if i >= 0 && hasAllWorkers(before.Apps[i]) && !app.Stopped && (!hasAllWorkers(app) || app.Workers == 0 && before.Apps[i].Ready > 0) {
-			return fmt.Errorf("%s has %d of %d workers ready; see: meshnode describe %s", app.App, app.Ready, app.Workers, api.Word(app.App))
+		if i >= 0 && hasAllWorkers(before.Apps[i]) && !app.Stopped &&
+			(!hasAllWorkers(app) || app.Workers == 0 && before.Apps[i].Ready > 0) {
+			return fmt.Errorf("%s has %d of %d workers ready; see: meshnode describe %s", app.App, app.Ready, app.Workers,
+				api.Word(app.App))
 		}
 	}
 	return nil

@@ -94,7 +94,8 @@ func (m Machine) planFirewalld(ctx context.Context, o Opening) Rules {
 	r := Rules{AreLasting: true}
 	for _, options := range [][]string{rules, ports} { // one call takes only one kind
 		if len(options) > 0 {
-			r.Commands = append(r.Commands, append([]string{"firewall-cmd", "--permanent"}, options...), append([]string{"firewall-cmd"}, options...))
+			r.Commands = append(r.Commands, append([]string{"firewall-cmd", "--permanent"}, options...),
+				append([]string{"firewall-cmd"}, options...))
 		}
 	}
 	return r

@@ -78,7 +78,10 @@ func (v Variables) writeTo(path string) error {
 		lines = append(lines, strings.TrimSuffix(line, "\n"))
 	}
 	for flag := range v {
-		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), nameVariable(flag)+"=") })
+		lines = slices.DeleteFunc(lines, func(line string) bool {
+			return strings.HasPrefix(strings.TrimSpace(line),
+				nameVariable(flag)+"=")
+		})
 	}
 	text := strings.Join(append(lines, v.Environ()...), "\n") + "\n"
 	return cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), wholefile.Write(path, []byte(text), 0o600))

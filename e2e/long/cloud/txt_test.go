@@ -11,7 +11,6 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"meshnode/e2e/fixture"
-	"meshnode/e2e/suite"
 )
 
 // txt runs txt.js through the script that the manual shows.
@@ -50,7 +49,7 @@ func TestCloudTXT(t *testing.T) {
 	eachCloud(t, cloudAPIs(), func(c *cloud) {
 		const name = "_acme-challenge.example.com"
 		c.Host(1).NameServer(c.ClientIP())
-		suite.ServeNames(c.T, c.Lab, c.ClientIP(), answerAliases)
+		lab.ServeNames(c.T, c.Lab, c.ClientIP(), answerAliases)
 		txt := func(verb, value string) ([]byte, error) { return c.txt(verb, name, value) }
 		for _, step := range [][3]string{{"add", "-a", "-a"}, {"add", "b", "-a b"}, {"add", "b", "-a b"},
 			{"remove", "-a", "b"}, {"remove", "-a", "b"}, {"remove", "b", ""}} {
@@ -74,7 +73,7 @@ func TestCloudTXT(t *testing.T) {
 func TestCloudTXTFollowsCNAME(t *testing.T) {
 	eachCloud(t, cloudAPIs(), func(c *cloud) {
 		c.Host(1).NameServer(c.ClientIP())
-		suite.ServeNames(c.T, c.Lab, c.ClientIP(), answerAliases)
+		lab.ServeNames(c.T, c.Lab, c.ClientIP(), answerAliases)
 		c.mock.with(func() { c.mock.records = []cloudRecord{{-1, "other.example.com", "TXT", `"v"`}} })
 		for name, target := range map[string]string{"_acme-challenge.shop.test": "shop.acme.example.com",
 			"_acme-challenge.wild.example.com": "_acme-challenge.wild.example.com"} {

@@ -169,7 +169,8 @@ func TestUpgradeAndConversion(t *testing.T) {
 	w.useProgram(lab.Binary(t))
 	w.follow(block{code: "meshnode server upgrade", output: "web-1: upgrading from ...\nthe servers run ..."})
 	t.Log(time.Now().Format(time.StampMilli), "upgraded")
-	w.follow(block{code: "meshnode doctor || true", output: "apps can read the cluster key and each other's secrets on web-1, web-2, web-3"})
+	w.follow(block{code: "meshnode doctor || true",
+		output: "apps can read the cluster key and each other's secrets on web-1, web-2, web-3"})
 	w.follow(block{code: "meshnode exec album -- id -un", output: "meshnode"})
 	blocks := readBlocks(t, "../../../docs/isolation.md")
 	for command := range strings.Lines(strings.Replace(blocks[0].code, "ssh root@web-1 meshnode isolate\n", blocks[1].code, 1)) {

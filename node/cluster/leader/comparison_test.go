@@ -17,9 +17,10 @@ func TestWhichReleasesAreRefused(t *testing.T) {
 		site, route stats.Comparison
 		want        bool
 	}{
-		"a quiet site":                  {site: stats.Comparison{Now: of(10, 50), Beside: of(0, 4), HalfHour: of(0, 900)}, want: true},
-		"an outage during the rollout":  {site: outage, route: outage},
-		"an outage before the rollout":  {site: stats.Comparison{Now: of(75, 500), Beside: of(0, 500), HalfHour: of(300, 3000)}, want: true},
+		"a quiet site":                 {site: stats.Comparison{Now: of(10, 50), Beside: of(0, 4), HalfHour: of(0, 900)}, want: true},
+		"an outage during the rollout": {site: outage, route: outage},
+		"an outage before the rollout": {site: stats.Comparison{Now: of(75, 500), Beside: of(0, 500), HalfHour: of(300, 3000)},
+			want: true},
 		"a broken route":                {healthy, stats.Comparison{Now: of(10, 10), HalfHour: of(0, 60)}, true},
 		"bad requests to a rare route":  {healthy, stats.Comparison{Now: of(10, 10), HalfHour: of(0, 3)}, false},
 		"bad requests beside good ones": {healthy, stats.Comparison{Now: of(10, 12), HalfHour: of(0, 600)}, false},

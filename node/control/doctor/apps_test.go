@@ -31,13 +31,15 @@ func TestNeeds(t *testing.T) {
 		got                 api.Check
 		state, what, remedy string
 	}{
-		"folder":      {lacking("/nowhere", "node", "/a.js"), api.CheckFinding, "web cannot be started on n: the app's folder /nowhere is not on this server", "copy the app here"},
-		"script":      {lacking(dir, "node", dir+"/a.js"), api.CheckFinding, dir + "/a.js is not on this server", "copy the app here"},
-		"binary":      {lacking(dir, "bin/server"), api.CheckFinding, dir + "/bin/server is not on this server", "copy it here"},
-		"program":     {lacking(dir, "no-such-program"), api.CheckFinding, "it is not in PATH", "install it there"},
-		"new":         {nodejs(t.Context(), "n", says("new", "echo v22.1.0"), "web", false), api.CheckWell, "v22.1.0", ""},
-		"old":         {nodejs(t.Context(), "n", says("old", "echo v16.20.2"), "web", false), api.CheckFinding, "web runs with Node.js v16.20.2 on n", "install a newer one there, then: meshnode reload web"},
-		"silent":      {nodejs(t.Context(), "n", says("silent", "exit 1"), "web", false), api.CheckFinding, "does not say its version", "silent --version"},
+		"folder":  {lacking("/nowhere", "node", "/a.js"), api.CheckFinding, "web cannot be started on n: the app's folder /nowhere is not on this server", "copy the app here"},
+		"script":  {lacking(dir, "node", dir+"/a.js"), api.CheckFinding, dir + "/a.js is not on this server", "copy the app here"},
+		"binary":  {lacking(dir, "bin/server"), api.CheckFinding, dir + "/bin/server is not on this server", "copy it here"},
+		"program": {lacking(dir, "no-such-program"), api.CheckFinding, "it is not in PATH", "install it there"},
+		"new":     {nodejs(t.Context(), "n", says("new", "echo v22.1.0"), "web", false), api.CheckWell, "v22.1.0", ""},
+		"old": {nodejs(t.Context(), "n", says("old", "echo v16.20.2"), "web", false), api.CheckFinding,
+			"web runs with Node.js v16.20.2 on n", "install a newer one there, then: meshnode reload web"},
+		"silent": {nodejs(t.Context(), "n", says("silent", "exit 1"), "web", false), api.CheckFinding, "does not say its version",
+			"silent --version"},
 		"no limits":   {needs{}.groups("n", cgroup.Missing()), api.CheckWell, "no control groups on n", ""},
 		"limits":      {needs{limited: "web"}.groups("n", nil), api.CheckWell, "control groups of their own", ""},
 		"not to keep": {needs{limited: "web"}.groups("n", cgroup.Missing()), api.CheckFinding, "the limits of web cannot be kept on n", "take the limits out"},

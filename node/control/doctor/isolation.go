@@ -25,7 +25,8 @@ func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice
 		}
 	}
 	if node := d.o.Joiner.Cluster.Node; d.o.Files.Isolation().IsOn() && !rights.HasOpenat2() {
-		checks = append(checks, finding(subject, node, "the node on "+node+" cannot use openat2, so a site could serve another project's files",
+		checks = append(checks, finding(subject, node,
+			"the node on "+node+" cannot use openat2, so a site could serve another project's files",
 			"boot Linux 5.8 or newer, and take RestrictSUIDSGID out of the service"))
 	}
 	slices.Sort(open)

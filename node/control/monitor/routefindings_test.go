@@ -14,7 +14,8 @@ import (
 
 // simulateSite sends an hour of requests to three servers, with a deploy in the middle. It returns the first finding about routes, and
 // how many requests had failed by then.
-func simulateSite(t *testing.T, gap time.Duration, next func(r *rand.Rand, release uint64) (string, int)) (found []api.Warning, failed int) {
+func simulateSite(t *testing.T, gap time.Duration, next func(r *rand.Rand, release uint64) (string, int)) (found []api.Warning,
+	failed int) {
 	synctest.Test(t, func(*testing.T) {
 		var tables [3]stats.RouteTable
 		r := rand.New(rand.NewPCG(3, uint64(gap)))

@@ -19,7 +19,8 @@ const maxTroubled = 16
 
 // listHeaviest returns at most so many names, the one with the highest weight first.
 func listHeaviest(weights map[string]uint64, count int) []string {
-	names := slices.SortedFunc(maps.Keys(weights), func(a, b string) int { return cmp.Or(cmp.Compare(weights[b], weights[a]), cmp.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(weights),
+		func(a, b string) int { return cmp.Or(cmp.Compare(weights[b], weights[a]), cmp.Compare(a, b)) })
 	return names[:min(len(names), count)]
 }
 

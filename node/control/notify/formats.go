@@ -54,7 +54,8 @@ func encodeMessage(format string, c Change, header http.Header) ([]byte, error) 
 		return json.Marshal(object{"text": strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text), "mrkdwn": false})
 	case spec.FormatDiscord:
 		escaped := []rune(discordMarkdown.ReplaceAllString(text, `\$0`))
-		return json.Marshal(object{"content": string(escaped[:min(len(escaped), maxMessage)]), "allowed_mentions": object{"parse": []string{}}})
+		return json.Marshal(object{"content": string(escaped[:min(len(escaped), maxMessage)]),
+			"allowed_mentions": object{"parse": []string{}}})
 	case spec.FormatGoogleChat: // its mentions and links stand in angle brackets
 		return json.Marshal(object{"text": strings.NewReplacer("<", "‹", ">", "›").Replace(text)})
 	case spec.FormatTeams: // a TextRun has no Markdown. Other workflows have the same kind of URL, and may read the general fields.

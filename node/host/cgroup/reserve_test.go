@@ -23,7 +23,8 @@ func TestReserveForTheNode(t *testing.T) {
 
 func TestLowestTaskLimitCounts(t *testing.T) {
 	root := t.TempDir()
-	err := os.CopyFS(root, fstest.MapFS{"proc/sys/kernel/pid_max": {Data: []byte("32768\n")}, "proc/self/cgroup": {Data: []byte("0::/a/b\n")},
+	err := os.CopyFS(root, fstest.MapFS{"proc/sys/kernel/pid_max": {Data: []byte("32768\n")},
+		"proc/self/cgroup":         {Data: []byte("0::/a/b\n")},
 		"sys/fs/cgroup/a/pids.max": {Data: []byte("900\n")}, "sys/fs/cgroup/a/b/pids.max": {Data: []byte("max\n")}})
 	if got := TaskLimit(root); err != nil || got != 900 {
 		t.Errorf("got %d, want 900: %v", got, err)

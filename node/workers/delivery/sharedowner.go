@@ -31,7 +31,8 @@ func (d *Delivery) planSharedChange(folder string, to isolation.User, paths []st
 		change: rights.OwnerChange{From: []uint32{0}, UID: to.UID, GID: to.GID}}
 	c.isConverting = d.o.Config().Setting(spec.SettingIsolation) == spec.IsolationOn
 	// Files of the usual former user also turn up later: by a restore, or on a disk that was not mounted.
-	if uid, _, _ := supervisor.Owner(supervisor.Account{User: "meshnode"}); c.isConverting && uid > 0 && !slices.Contains(c.spared, uint32(uid)) {
+	if uid, _, _ := supervisor.Owner(supervisor.Account{User: "meshnode"}); c.isConverting && uid > 0 &&
+		!slices.Contains(c.spared, uint32(uid)) {
 		c.change.From = append(c.change.From, uint32(uid))
 	}
 	for _, app := range d.deployedIn(d.o.Config()) {
