@@ -32,7 +32,8 @@ var serviceAttempts = []string{"see processes", "ask systemd for processes", "us
 
 // origins are the commands that have try.js run.
 var origins = map[string]string{
-	"a worker":          `node -e "http.get({host: '127.0.0.1', path: '/try', headers: {host: 'blog.test'}}, (r) => r.pipe(process.stdout))"`,
+	"a worker": `node -e "http.get({host: '127.0.0.1', path: '/try', headers: {host: 'blog.test'}}, ` +
+		`(r) => r.pipe(process.stdout))"`,
 	"exec":              "meshnode exec blog -- node try.js",
 	"an install script": `sed -i "s/1\.0\.[0-9]*/1.0.$$/" package.json; meshnode deploy -settle 0 -build-on server`,
 }

@@ -11,7 +11,8 @@ import (
 
 // Why a file stays behind, and what to do. The last words lead to the line that uploads it.
 const (
-	hasSecrets    = "it has the values of secret variables or passwords; if the app needs it, move them to a file of their own, or upload them"
+	hasSecrets = "it has the values of secret variables or passwords; " +
+		"if the app needs it, move them to a file of their own, or upload them"
 	hasClusterKey = "it has a cluster's key, token or certificate; if the app needs that, pass it by -secret-env, or upload it"
 )
 

@@ -17,8 +17,7 @@ import (
 // CDN hears of it only once.
 func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) {
 	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool {
-		return slices.ContainsFunc(change.Want.Web.Hosts,
-			dns.IsDomain)
+		return slices.ContainsFunc(change.Want.Web.Hosts, dns.IsDomain)
 	}) {
 		return
 	}

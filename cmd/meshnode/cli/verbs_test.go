@@ -115,8 +115,9 @@ func TestDialErrors(t *testing.T) {
 	for err, want := range map[error]string{
 		fs.ErrNotExist:       "no node is running here (no socket at /s); start one with: meshnode; what is in its way: meshnode doctor",
 		syscall.ECONNREFUSED: "no node is running here (nobody answers at /s); start one with: meshnode; what is in its way: meshnode doctor",
-		syscall.EACCES:       "you may not talk to the node here (no permission for /s); try it as root or as the node's user; an app needs manages_cluster",
-		syscall.EMFILE:       "the node cannot be reached at /s: dial: too many open files",
+		syscall.EACCES: "you may not talk to the node here (no permission for /s); " +
+			"try it as root or as the node's user; an app needs manages_cluster",
+		syscall.EMFILE: "the node cannot be reached at /s: dial: too many open files",
 	} {
 		if got := (&connect.DialError{Path: "/s", Err: fmt.Errorf("dial: %w", err)}).Error(); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -77,11 +77,12 @@ func (a *addition) findCluster() (err error) {
 			return err
 		}
 		if a.before.Settings[spec.SettingIsolation] != spec.IsolationOn && len(a.newcomers) > 0 && !a.Force {
-			return errors.New("this cluster does not isolate projects, so apps would have other rights on a new server; convert it first: " +
-				"meshnode help isolate (or go on with -force)")
+			return errors.New("this cluster does not isolate projects, so apps would have other rights on a new server; " +
+				"convert it first: meshnode help isolate (or go on with -force)")
 		}
 	case len(a.saved.Addresses) > 0 && !a.saved.IsFounding:
-		return fmt.Errorf("no server of the context %s has its cluster; name one that has: meshnode context add -replace %[1]s ssh://LOGIN; "+
+		return fmt.Errorf("no server of the context %s has its cluster; name one that has: "+
+			"meshnode context add -replace %[1]s ssh://LOGIN; "+
 			"if all are lost, begin anew after: meshnode context delete %[1]s", a.o.Context)
 	case a.readSettings(a.newcomers[0]).Temporary:
 		return errors.New("a temporary server cannot found a cluster; add the first one without -temporary")

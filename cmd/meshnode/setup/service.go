@@ -41,7 +41,8 @@ func (m Machine) findServiceProgram(ctx context.Context) string {
 // checkProgramName keeps a wrapper in a hand-written unit, such as /bin/sh, from being replaced.
 func checkProgramName(path string) error {
 	if !strings.HasPrefix(filepath.Base(path), "meshnode") {
-		return errors.New("it has no meshnode.service that starts meshnode directly; see there: meshnode help startup, meshnode help upgrade")
+		return errors.New("it has no meshnode.service that starts meshnode directly; " +
+			"see there: meshnode help startup, meshnode help upgrade")
 	}
 	return nil
 }

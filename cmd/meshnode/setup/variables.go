@@ -79,8 +79,7 @@ func (v Variables) writeTo(path string) error {
 	}
 	for flag := range v {
 		lines = slices.DeleteFunc(lines, func(line string) bool {
-			return strings.HasPrefix(strings.TrimSpace(line),
-				nameVariable(flag)+"=")
+			return strings.HasPrefix(strings.TrimSpace(line), nameVariable(flag)+"=")
 		})
 	}
 	text := strings.Join(append(lines, v.Environ()...), "\n") + "\n"

@@ -13,7 +13,8 @@ import (
 var (
 	clusterKey = regexp.MustCompile(`m[kt]1-[A-Za-z0-9_-]{48}`)
 	// registryToken is a credential in .npmrc or .yarnrc.yml, unless a variable fills it in.
-	registryToken = regexp.MustCompile(`(?m)^[^#;\n]*\b(_authToken|_auth|_password|npmAuthToken|npmAuthIdent)"?[ \t]*[=:][ \t]*["']?[^$"'\s]`)
+	registryToken = regexp.MustCompile(
+		`(?m)^[^#;\n]*\b(_authToken|_auth|_password|npmAuthToken|npmAuthIdent)"?[ \t]*[=:][ \t]*["']?[^$"'\s]`)
 )
 
 // HasClusterKey reports whether a text holds a cluster key, a join token or an operator's certificate. Checksums tell them from examples.

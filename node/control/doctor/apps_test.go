@@ -31,7 +31,8 @@ func TestNeeds(t *testing.T) {
 		got                 api.Check
 		state, what, remedy string
 	}{
-		"folder":  {lacking("/nowhere", "node", "/a.js"), api.CheckFinding, "web cannot be started on n: the app's folder /nowhere is not on this server", "copy the app here"},
+		"folder": {lacking("/nowhere", "node", "/a.js"), api.CheckFinding,
+			"web cannot be started on n: the app's folder /nowhere is not on this server", "copy the app here"},
 		"script":  {lacking(dir, "node", dir+"/a.js"), api.CheckFinding, dir + "/a.js is not on this server", "copy the app here"},
 		"binary":  {lacking(dir, "bin/server"), api.CheckFinding, dir + "/bin/server is not on this server", "copy it here"},
 		"program": {lacking(dir, "no-such-program"), api.CheckFinding, "it is not in PATH", "install it there"},
