@@ -268,7 +268,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
-		Changed: n.reportSoon, OnExit: n.insights.AddExit, OnStandby: n.insights.AddStandby,
+		Changed: n.reportSoon, OnExit: n.insights.AddExit, OnSkip: n.insights.AddSkip, OnStandby: n.insights.AddStandby,
 		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
 		Deployed: dataplane.Deployed{Located: files.Located, Rights: files.PrepareRights, Assets: kept}, Files: files, Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified,

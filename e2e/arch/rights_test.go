@@ -10,7 +10,7 @@ var rightsRules = []rule{{"files of other users", checkFileCalls}}
 // sharedGround are rooms that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
 var sharedGround = []string{"node/dataplane/files", "node/supervisor", "node/supervisor/output", "node/supervisor/globs",
-	"node/dataplane", "node/workers/delivery", "node/bundle"}
+	"node/supervisor/policy", "node/dataplane", "node/workers/delivery", "node/bundle"}
 
 // fileCalls open, make, move or change what is at a path.
 var fileCalls = map[string][]string{
@@ -36,10 +36,9 @@ var ownGround = map[string]string{
 	"node/workers/delivery/place.go":      "the folder that all shared paths are in",
 	"node/workers/delivery/parcel.go":     "the folder that all releases of a project are in",
 	"node/workers/delivery/virtualenv.go": "a new folder that its user does not have yet",
-	"node/supervisor/baggage.go":          "the folder of sockets in the data folder, and a pipe",
+	"node/supervisor/descriptors.go":      "the folder of sockets in the data folder, and a pipe",
 	"node/supervisor/health.go":           "an address",
 	"node/supervisor/held.go":             "/proc",
-	"node/supervisor/memory.go":           "/proc",
 	"node/supervisor/notify.go":           "a name without a file",
 	"node/supervisor/output/book.go":      "stored logs in the data folder",
 	"node/supervisor/output/journal.go":   "stored logs in the data folder",

@@ -50,7 +50,6 @@ var appFileEffects = map[string][]exchange{
 	"Behind another proxy":               {{"", "/", `"x-real-ip":"198.51.100.7"`}},
 	"gRPC":                               {{"", "orders.example.com/", "orders over HTTP/2"}},
 	"Secret variables":                   {{"logs -raw mailer", "", "smtp://shop:secret@mail.example.com"}},
-	"meshnode":                           {{"", "/", "server.js / "}},
 }
 
 const manualServer = `const { basename } = require('path'), { createServer } = require('http');

@@ -3,7 +3,9 @@ package services
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -41,7 +43,7 @@ func lostCluster(t *testing.T, d *debianLab) {
 	d.blocks = steps
 	d.follow(1)
 	d.sh(1, "tar -xf backup.snap shared/h1/shop; test -d shared/h1/shop")
-	d.sh(1, "mv backup.snap shop.dump "+offSite)
+	variables := backUpOffSite(t, d)
 
 	for i, n := range d.nodes {
 		n.SignalAll(syscall.SIGKILL)
@@ -56,10 +58,46 @@ func lostCluster(t *testing.T, d *debianLab) {
 		n.Restart()
 	}
 	d.nodes[0].Voters(time.Minute, 3, 3)
-	d.sh(1, fmt.Sprintf("cp %s/backup.snap %[1]s/shop.dump .", offSite))
+	d.sh(1, variables+d.nextBlock())
 	d.follow(1)
 	for host := 1; host <= 3; host++ {
 		d.await(1, ask(host, "/"), "a book")
 		d.await(1, ask(host, "/uploads"), "a picture")
 	}
+}
+
+// startStorage runs SeaweedFS with the manual's keys, and returns its endpoint.
+func startStorage(t *testing.T, d *debianLab) (endpoint string) {
+	if _, err := exec.LookPath("weed"); err != nil {
+		t.Skip("needs SeaweedFS: its program weed in PATH")
+	}
+	dir, ip := t.TempDir(), d.Host(3).IP
+	d.write(3, dir+"/s3.json", `{"identities": [{"name": "you", "actions": ["Admin", "Read", "Write", "List"],
+		"credentials": [{"accessKey": "your-key", "secretKey": "your-secret"}]}]}`)
+	d.sh(3, fmt.Sprintf("cd %s; weed server -dir . -ip %s -master.telemetry=false -master.volumeSizeLimitMB 64 -volume.max 30 "+
+		"-s3 -s3.config s3.json >log 2>&1 &", dir, ip))
+	return "http://" + ip + ":8333"
+}
+
+// backUpOffSite follows the recipe, then lets a run hang. It returns the lines that set rclone's variables.
+func backUpOffSite(t *testing.T, d *debianLab) (variables string) {
+	file := d.nextBlock()
+	d.sh(1, "mkdir backup")
+	d.write(1, "backup/meshnode.yaml", file)
+	d.write(1, "backup/backup.sh", d.nextBlock())
+	variables = "export RCLONE_QUIET=true\n" + strings.ReplaceAll(d.nextBlock(), "https://s3.example.com", startStorage(t, d))
+	d.await(1, variables+"mkdir -p old; for days in 6 8; do echo >old/$days; touch -d \"-$days days\" old/$days; done; rclone copy old :crypt:", "")
+	t.Log(d.sh(1, variables+d.nextBlock()))
+	d.await(1, "meshnode describe backup | grep -c succeeded || meshnode logs backup", "1")
+	d.await(1, variables+"rclone lsf --files-only :crypt:", "6")
+	d.sh(1, variables+"rclone cat :s3:your-bucket >raw; grep -q RCLONE raw; ! grep -e PGDMP -e 'a picture' raw")
+
+	d.sh(1, `node -e "http.createServer((q, s) => q.on('end', () => s.end()).pipe(process.stdout)).listen(9000)" >alarms 2>&1 &`)
+	d.await(1, "meshnode set notify=http://"+d.Host(1).IP+":9000/ >/dev/null 2>&1", "")
+	d.sh(1, sqlAt(5432, "begin; lock table orders; select pg_sleep(600)")+" >/dev/null 2>&1 &")
+	d.write(1, "backup/meshnode.yaml", strings.NewReplacer("2h", "5s", "0 3 * * *", "*/10 * * * * *").Replace(file))
+	d.sh(1, variables+"meshnode deploy -detach backup")
+	t.Logf("the alarm came after %s", d.await(1, "grep -o 'timeout of 5s' alarms | head -n 1", "timeout of 5s"))
+	t.Log(d.sh(1, "cat alarms; meshnode describe backup; meshnode stop backup"))
+	return variables
 }

@@ -35,7 +35,7 @@ var examplePages = map[string][]example{
 		{[]string{"MariaDB with a replica"}, 3, "mariadb-server", mariaDBFailover},
 	},
 	"backup.md": {
-		{[]string{"Back up", "Bring a lost cluster back"}, 3, "curl", lostCluster},
+		{[]string{"Back up", "Every night, off-site", "Bring a lost cluster back"}, 3, "curl rclone", lostCluster},
 	},
 	"scaling.md": {
 		{[]string{"What changes", "Migrate without downtime"}, 3, "nginx openssh-server rsync curl", migration},

@@ -11,6 +11,7 @@ type Description struct {
 	App       spec.App      `json:"app"` // the app's configuration
 	Status    AppStatus     `json:"status"`
 	Nodes     []NodeWorkers `json:"nodes"`             // sorted by node
+	Job       *JobStatus    `json:"job,omitempty"`     // for an app that runs on a schedule
 	Refused   *Refusal      `json:"refused,omitempty"` // the newest release's refusal, if it was refused
 	Exits     []Exit        `json:"exits"`             // recent exits on all nodes, newest first
 	Listeners []Listener    `json:"listeners"`         // sorted by node, then address
@@ -139,7 +140,8 @@ type LocalStatus struct {
 
 // LocalInsights is what a server has watched over time.
 type LocalInsights struct {
-	Stopped []string `json:"stopped,omitempty"` // the servers that it knows to have shut down in order
+	Runs    map[string][]JobRun `json:"runs,omitzero"`     // by app; nil = an older release
+	Stopped []string            `json:"stopped,omitempty"` // the servers that it knows to have shut down in order
 	// FirstSeen has the findings by their Key, from the server that watches them.
 	FirstSeen map[string]time.Time `json:"first_seen,omitempty"`
 	Usage     *LocalUsage          `json:"usage,omitempty"` // nil = an older release, which does not tell

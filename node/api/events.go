@@ -20,6 +20,7 @@ type Event struct {
 	Code     string   `json:"code,omitempty"`     // `replaced` for a worker, `released` or `refused` for a change
 	Release  uint64   `json:"release,omitempty"`  // with `released`, of the last app
 	Nodes    []string `json:"nodes,omitempty"`    // those of its finding
+	Run      *JobRun  `json:"run,omitempty"`      // for a job
 }
 
 // Values of Event.Code.

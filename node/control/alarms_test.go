@@ -15,7 +15,8 @@ func TestLargeDiskWarnsByItsShare(t *testing.T) {
 
 func TestOperatorsHearOfTheirEnd(t *testing.T) {
 	const day = 24 * 3600
-	operators := map[string]spec.Operator{"soon": {Expires: 370 * day}, "later": {Expires: 400 * day}, "gone": {Expires: 100 * day}}
+	operators := map[string]spec.Operator{"soon": {Expires: 370 * day}, "later": {Expires: 400 * day}}
 	equal(t, "findings", summaries(findExpiringOperators(operators, time.Unix(360*day, 0))),
 		[]string{"operator_expiring: the certificate of the operator soon expires at 1971-01-06 00:00 UTC"})
+	equal(t, "long after its end", findExpiringOperators(operators, time.Unix(500*day, 0))[0].Severity, api.SeverityNote)
 }

@@ -86,6 +86,7 @@ func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api
 	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state), standbyWarnings(all, state.Apps))
 	monitor.ExplainHungWorkers(out, all)
 	for _, app := range apps {
+		out = append(out, findJobProblems(state.Apps.Named(app.App), all, time.Now())...)
 		if app.Requests != nil && !app.Stopped {
 			out = append(out, monitor.FindProblems(all, app, time.Now())...)
 		}

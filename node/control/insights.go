@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -38,7 +39,16 @@ func NewInsights(file string, view *cluster.View, keys *join.Keyring, log hclog.
 func (i *Insights) AddExit(x supervisor.Exit) {
 	x.Reason = i.hideSecrets(i.cluster.State().Apps.Named(x.App), x.Reason)
 	i.exits.Add(x)
-	i.Events.Record(events.DescribeExit(x, i.cluster.Node))
+	if app := i.cluster.State().Apps.Named(x.App); app.Job() {
+		i.Events.Record(events.DescribeRun(app, x, i.cluster.Node))
+	} else {
+		i.Events.Record(events.DescribeExit(x, i.cluster.Node))
+	}
+}
+
+// AddSkip takes a time of a job at which its last run had not ended. It does not block.
+func (i *Insights) AddSkip(w supervisor.Worker, started time.Time) {
+	i.Events.Record(events.DescribeSkip(i.cluster.State().Apps.Named(w.App), w, started, i.cluster.Node))
 }
 
 // hideSecrets prepares an app's output for events, findings and refusals, which other servers store.

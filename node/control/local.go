@@ -72,7 +72,7 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Exits = slices.DeleteFunc(c.o.Insights.exits.list(c.cluster.Node, state.Apps),
 			func(x api.Exit) bool { return !scope.Has(x.App) })
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
-		out.Member.IPs = listOwnIPs()
+		out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
 		out.Member.Free = measureFree(c.o.Folder.Dir)
 		out.Warnings = c.warnings(out, scope)
 		out.Traffic, out.FirstSeen = c.o.Insights.Monitor.Traffic(scope), c.o.Insights.Watcher.FirstSeen()

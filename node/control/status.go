@@ -282,6 +282,7 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 			}
 		}
 	}
+	d.Job = describeJob(d.App, all, time.Now())
 	isSite := d.App.Web.IsSite()
 	d.Warnings = slices.DeleteFunc(appFindings(all, c.cluster.State(), []api.AppStatus{d.Status}), func(w api.Warning) bool {
 		return w.App != app && (w.App != "" || !w.Sites || !isSite)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
@@ -42,6 +43,8 @@ type Options struct {
 	Changed func()
 	// OnExit is told of every end of a worker. It does not block.
 	OnExit func(supervisor.Exit)
+	// OnSkip is that of supervisor.Hooks.
+	OnSkip func(supervisor.Worker, time.Time)
 	// OnStandby is supervisor.ServiceHooks.OnStandby.
 	OnStandby func(w supervisor.Worker, reason string)
 	// Vacant reports whether no worker of any server listens on a key of an app; false as well where that cannot be told.
@@ -134,7 +137,7 @@ func Open(o Options) (*Plane, error) {
 		Router: p.routes, Traffic: appTraffic{p.Balancer}, Clients: p.clientsOf, Owner: p.routes.owner,
 		Hooks: supervisor.Hooks{OnLoad: p.routes.load, OnLoop: p.noteLoop,
 			OnRequests: func(app string, r *stats.Requests) { p.Counters.addReport(p.cluster.State().Apps.Named(app), r) },
-			OnExit:     o.OnExit, Files: o.Files,
+			OnExit:     o.OnExit, OnSkip: o.OnSkip, Files: o.Files,
 			OnRank: p.routes.rankWorker, Others: p.others,
 			OnDraining: p.countConnections},
 		Service: p.routes.serviceHooks(), Logger: p.log, Metrics: o.Metrics})

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -14,109 +13,22 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/procfs"
-	"meshnode/node/host/rights"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
 	"meshnode/node/supervisor/output"
-	"meshnode/node/supervisor/serves"
 )
-
-// record is what the keeper knows of a worker: all that the node's successor needs to go on with it.
-type record struct {
-	Spec     Spec      `json:"spec"`
-	ID       string    `json:"id"`
-	Slot     int       `json:"slot"`
-	Number   int       `json:"number"`
-	Run      string    `json:"run"`
-	Addr     string    `json:"addr,omitempty"`
-	Started  time.Time `json:"started"`
-	Restarts int       `json:"restarts,omitempty"`
-	Finished uint64    `json:"finished,omitempty"` // as in Status
-	stage
-	Serving *serves.State   `json:"serving,omitempty"` // nil unless its serves check lets it have connections
-	Listens []nodeipc.Query `json:"listens,omitempty"`
-	User    int             `json:"user"`
-	Lines   [2][]byte       `json:"lines"` // the beginnings of lines of output whose ends were not read
-	// Root is what is to be known of the channel that the started process inherited, where it was handed over in good order. Processes below
-	// it come back by themselves.
-	Root *nodeipc.Remains `json:"root,omitempty"`
-}
-
-// stage is how far a worker is.
-type stage struct {
-	Up       bool `json:"up,omitempty"`    // it said that it is up
-	Ready    bool `json:"ready,omitempty"` // and was taken into the routing
-	Retiring bool `json:"retiring,omitempty"`
-	Asked    bool `json:"asked,omitempty"`   // it was told to end
-	Reports  bool `json:"reports,omitempty"` // it reports its load
-
-	Opened time.Duration `json:"opened,omitempty"` // how long it took to listen
-}
-
-func (r record) encode(w waitState) (json.RawMessage, error) {
-	raw, err := json.Marshal(struct {
-		record
-		waitState
-	}{r, w})
-	if err != nil {
-		return nil, fmt.Errorf("note what is known of the worker: %w", err)
-	}
-	return raw, nil
-}
-
-// record is the process as the keeper is to know it now.
-func (p *process) record() record {
-	p.notes.mu.Lock()
-	defer p.notes.mu.Unlock()
-	r := p.notes.record
-	r.Spec, r.ID, r.Slot, r.Number, r.Run, r.Addr, r.Started = p.spec, p.ID, p.Slot, p.number, p.run, p.Addr, p.started
-	r.User = p.User.Number()
-	return r
-}
-
-// clientPorts are the TCP ports on which a Node.js worker listens.
-func (r record) clientPorts() (ports []uint16) {
-	for _, q := range r.Listens {
-		if !q.UDP() && q.Port > 0 {
-			ports = append(ports, uint16(q.Port))
-		}
-	}
-	return ports
-}
-
-// rights returns the worker's file permissions. For a deleted account it uses the numeric ID.
-func (r record) rights() *rights.User {
-	if r.User == os.Getuid() {
-		return nil
-	}
-	if user, err := Rights(r.Spec.Account); err == nil && user != nil && int(user.UID) == r.User {
-		return user
-	}
-	return &rights.User{UID: uint32(r.User), GID: uint32(r.User)}
-}
-
-// note changes what the keeper knows of the process.
-func (p *process) note(change func(*record)) {
-	p.notes.mu.Lock()
-	change(&p.notes.record)
-	p.notes.mu.Unlock()
-	if p.PID == 0 {
-		return // it is told with the start
-	}
-	if raw, err := p.record().encode(p.notes.getWaits()); err == nil {
-		_ = p.sup.o.Keeper.Update(keptAs(p.ID), raw) // a keeper that is gone takes this process with it
-	}
-}
 
 // Adopt takes over the workers that a former run of the node has left. It returns the marks of what it took, for procfs.KillOrphans. Call
 // it before anything is started.
 func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
+	s.monitor.mu.Lock()
+	defer s.monitor.mu.Unlock()
 	spare := make(map[int]bool)
 	for _, k := range all {
 		if !strings.HasPrefix(k.Name, keptWorkers) {
 			continue
 		}
-		var r record
+		var r workerRecord
 		if err := json.Unmarshal(k.Meta, &r); err != nil || len(k.FDs) < keptFDs {
 			s.log.Error("a worker of a former run cannot be taken over, and is ended", "worker", k.Name, "err", err)
 			s.discard(k)
@@ -129,7 +41,7 @@ func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
 	}
 	s.groups.Sweep(spare)
 	s.adoptRests(all)
-	s.minder.inherit(all)
+	s.monitor.restore(all)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, slots := range s.slots {
@@ -173,42 +85,31 @@ func closeFDs(fds []int) {
 }
 
 // adopt puts a kept worker into its slot. The slot does not run yet.
-func (s *Supervisor) adopt(k keeper.Kept, r record) {
+func (s *Supervisor) adopt(k keeper.Kept, r workerRecord) {
 	sl := s.slotAt(r.Spec.App, r.Slot, r.Spec.Release)
-	p := sl.process(r.Spec, r.Number, r.Run)
-	p.Worker = Worker{ID: r.ID, App: r.Spec.App, Slot: r.Slot, Release: r.Spec.Release, Mode: r.Spec.Mode, Serves: r.Spec.Serves, Header: r.Spec.Account.Header, Checks: newChecks(r.Spec),
-		Addr: r.Addr, PID: k.PID, Adopted: true, Reports: r.Reports}
-	p.started, p.notes.record = r.Started, r
-	if err := json.Unmarshal(k.Meta, &p.notes.waits); err != nil {
-		s.log.Warn("cannot read what an adopted worker waits for", "worker", p.ID, "err", err)
+	s.startTimes.note(r.Spec.App, r.Opened)
+	if r.Opened == 0 && (len(r.Listens) > 0 || r.Spec.Serves && r.Ready) { // of a release that did not note it
+		r.Opened = 1
 	}
+	p := sl.newWorker(r)
+	p.note(func(r *workerRecord) { r.Root, r.Lines = nil, [2][]byte{} }) // they hold for one hand-over
+	p.PID, p.Adopted = k.PID, true
+	p.process = newGroup(p, k.Reaped)
 	if !k.Reaped { // else the number may be another's
 		p.started = startOf(k.PID, r.Started)
 	}
 	if u := r.Spec.Uncaught; u != nil {
 		s.uncaught.set(r.Spec.App, *u)
-		if !u.Alone {
-			p.Uncaught = u.Addrs
-		}
 	}
-	p.life.reaped, p.life.reapedBefore, p.life.asked = k.Reaped, k.Reaped, r.Asked
-	p.asked.Store(len(r.Listens) > 0)
-	p.reports.Store(r.Reports)
-	p.opened.Store(int64(r.Opened))
-	if r.Opened == 0 && (len(r.Listens) > 0 || r.Spec.Serves && r.Ready) { // of a release that did not note it
-		p.opened.Store(1)
-	}
-	s.rises.note(r.Spec.App, r.Opened)
-	p.inheritLogs(sl, k.FDs, r)
+	adoptLogs(p, k.FDs, r)
 	p.notify = adoptNotifier(k.FDs[2], r.User)
 	p.User = r.rights()
 	if r.Spec.Mode == ModeCluster {
-		p.adoptChannel(k.FDs[keptFDs:], r)
+		adoptChannel(p, k.FDs[keptFDs:], r)
 	}
 	if s.o.Files != nil {
 		s.o.Files.Adopted(r.Spec)
 	}
-	p.ready = r.Ready
 	sl.processes[p.ID] = p
 }
 
@@ -223,7 +124,7 @@ func (s *Supervisor) slotAt(app string, index int, release uint64) *slot {
 	if sl == nil {
 		sl = newSlot(s, app, index, release)
 		s.slots[app][index] = sl
-		s.minder.slots.add(sl)
+		s.monitor.slots.add(sl)
 	}
 	return sl
 }
@@ -246,19 +147,19 @@ func startOf(pid int, noted time.Time) time.Time {
 	return time.Now().Add(time.Duration(at+1)*tick - time.Duration(up.Nano()))
 }
 
-// inheritLogs goes on with the pipes of a worker's output.
-func (p *process) inheritLogs(sl *slot, fds []int, r record) {
+// adoptLogs goes on with the pipes of a worker's output.
+func adoptLogs(p *workerProcess, fds []int, r workerRecord) {
 	out, err := output.Inherit(uintptr(fds[0]), "out")
 	errs, eerr := output.Inherit(uintptr(fds[1]), "err")
 	if err := errors.Join(err, eerr); err != nil {
 		p.sup.log.Error("the output of a worker of a former run is lost", "worker", p.ID, "err", err)
 		return
 	}
-	p.openLogs(sl, out, errs, r.Lines)
+	p.openLogs(out, errs, r.Lines)
 }
 
 // adoptChannel goes on with a Node worker's channels. What the started process listens on is opened again; those below it ask anew.
-func (p *process) adoptChannel(fds []int, r record) {
+func adoptChannel(p *workerProcess, fds []int, r workerRecord) {
 	e := nodeipc.Estate{Path: nodeipc.Rendezvous(p.sup.runDir(), strconv.Itoa(r.Number))}
 	var files []*os.File
 	for _, fd := range fds[:min(len(fds), 1)] {
@@ -273,7 +174,6 @@ func (p *process) adoptChannel(fds []int, r record) {
 		}
 		e.Channels = append(e.Channels, rest)
 	}
-	p.notes.record.Root, p.notes.record.Lines = nil, [2][]byte{}
 	var err error
 	if p.Channel, err = nodeipc.AdoptFamily(files, e, r.User, handler{p}); err != nil {
 		p.sup.log.Error("the channel of a worker of a former run is lost", "worker", p.ID, "err", err)
@@ -295,14 +195,14 @@ func (s *slot) adoptProcesses() []slotAction {
 		return nil
 	}
 	var e adoptEvent
-	for _, p := range slices.SortedFunc(maps.Values(s.processes), func(a, b *process) int { return a.number - b.number }) {
+	for _, p := range slices.SortedFunc(maps.Values(s.processes), func(a, b *workerProcess) int { return a.number - b.number }) {
 		r, phase := p.record(), workerStarting
 		if r.Retiring {
 			phase = workerTerminating
 		} else if r.Ready {
 			phase, s.lastReady = workerServing, p
 		}
-		e.workers = append(e.workers, adoptedWorker{p.describeWorker(phase), r.Restarts, r.Finished, p.notes.getWaits().Replacing})
+		e.workers = append(e.workers, adoptedWorker{p.describeWorker(phase), r.Restarts, r.Finished, r.Replacing})
 	}
 	actions := s.advance(e)
 	s.latest.Store(s.processes[s.state.main.id])
@@ -312,8 +212,7 @@ func (s *slot) adoptProcesses() []slotAction {
 
 func (s *slot) watchAdopted() {
 	for _, p := range s.processes {
-		p.calm = s.calm(p.spec)
-		s.sup.wg.Go(func() { p.watch(s) })
+		s.watchWorker(p)
 	}
 }
 

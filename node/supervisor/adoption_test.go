@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"encoding/json"
 	"net"
 	"net/http"
 	"os"
@@ -9,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"meshnode/node/supervisor/process"
 
 	"golang.org/x/sys/unix"
 
@@ -19,16 +22,15 @@ import (
 )
 
 func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
-	s := newStillLife(t)
+	s := newIdleSupervisor(t)
 	s.sup.book = output.Open(output.Options{Dir: t.TempDir(), Logger: s.sup.log})
 	defer s.sup.book.Close()
 	spec := Spec{App: "a", Release: 4, Mode: ModePort, Serves: true, Account: Account{Header: 2}}
 	spec.Uncaught = &Uncaught{Addrs: []string{":80"}}
-	r := record{Spec: spec, ID: "a/3#7", Slot: 3, Number: 7, Run: "run", Addr: "127.0.0.1:1", Started: time.Unix(1e9, 0), Restarts: 5,
-		Finished: 2, User: os.Getuid(), stage: stage{Ready: true, Asked: true, Reports: true, Opened: time.Minute},
+	r := workerRecord{Spec: spec, ID: "a/3#7", Slot: 3, Number: 7, Run: "run", Addr: "127.0.0.1:1", Started: time.Unix(1e9, 0), Restarts: 5,
+		Finished: 2, User: os.Getuid(), Ready: true, Asked: true, Reports: true, Opened: time.Minute, Replacing: 6,
 		Listens: []nodeipc.Query{{Key: "k", Port: 80}, {Key: "path", Port: -1}}}
-	waits := waitState{Replacing: 6}
-	meta, err := r.encode(waits)
+	meta, err := json.Marshal(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,12 +53,11 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 	if !reflect.DeepEqual(p.Worker, want) {
 		t.Errorf("got worker %+v, want %+v", p.Worker, want)
 	}
-	s.want("record", p.record(), r)
-	s.want("waits", p.notes.getWaits(), waits)
+	s.want("record", *p.record(), r)
+	group := p.process.(*process.Group)
 	s.want("client ports", r.clientPorts(), "[80]")
-	s.want("flags", []bool{p.life.reaped, p.life.reapedBefore, p.life.asked, p.asked.Load(), p.reports.Load(), p.ready},
-		"[true true true true true true]")
-	s.want("time to listen", []time.Duration{time.Duration(p.opened.Load()), s.sup.rises.took["a"]}, "[1m0s 1m0s]")
+	s.want("flags", group.WasReaped && group.WasStopped && p.startup.askedForPort.Load() && isClosed(p.startup.up), true)
+	s.want("time to listen", s.sup.startTimes.took["a"], "1m0s")
 	s.want("uncaught apps", s.sup.Uncaught()["a"], *spec.Uncaught)
 	sl.perform(sl.adoptProcesses())
 	st := sl.snapshot()
@@ -66,6 +67,7 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 }
 
 func TestUnreadableRecordOfAReapedWorkerKillsNothing(t *testing.T) {
+	t.Parallel()
 	other := exec.Command("sleep", "60") // it has the number that the worker had
 	other.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := other.Start(); err != nil {
@@ -79,6 +81,7 @@ func TestUnreadableRecordOfAReapedWorkerKillsNothing(t *testing.T) {
 }
 
 func TestEmbeddedWorkerServesAndIsReplacedAfterAFailure(t *testing.T) {
+	t.Parallel()
 	b, servers := newBench(t), make(chan *http.Server, 2)
 	spec := b.spec(1, "")
 	spec.WaitReady, spec.Restart.Delay = false, time.Millisecond
@@ -110,7 +113,7 @@ func TestEmbeddedWorkerServesAndIsReplacedAfterAFailure(t *testing.T) {
 }
 
 func TestFallBackToModePort(t *testing.T) {
-	s := newStillLife(t)
+	s := newIdleSupervisor(t)
 	spec := Spec{App: "a", Mode: ModeCluster, Port: 80, WaitReady: true, Health: Health{Path: "/", TCP: true, GRPC: true}}
 	spec.Undecided = true
 	for _, c := range []struct {
@@ -132,8 +135,8 @@ func TestFallBackToModePort(t *testing.T) {
 }
 
 func TestOnlyWorkerMovesToTheLowestSlotLeft(t *testing.T) {
-	s := newStillLife(t)
-	all := []*process{s.add("a"), s.add("a"), s.add("a"), s.add("a")}
+	s := newIdleSupervisor(t)
+	all := []*workerProcess{s.add("a"), s.add("a"), s.add("a"), s.add("a")}
 	s.sup.uncaught.set("a", Uncaught{Alone: true, Slot: 2})
 	s.sup.remove(all[0].slot)
 	s.want("slot", s.sup.Uncaught()["a"].Slot, 2)
@@ -146,12 +149,12 @@ func TestOnlyWorkerMovesToTheLowestSlotLeft(t *testing.T) {
 
 func TestAskingForAPortClearsOnlyASuspicion(t *testing.T) {
 	for _, seen := range []bool{true, false} {
-		s := newStillLife(t)
+		s := newIdleSupervisor(t)
 		s.sup.uncaught.set("a", Uncaught{Seen: seen})
 		p := s.add("a")
 		h := handler{p}
 		h.Listen(nodeipc.Query{Key: "path", Port: -1})
-		s.want("asked after a path", p.asked.Load(), false)
+		s.want("asked after a path", p.startup.askedForPort.Load(), false)
 		h.Listen(nodeipc.Query{Key: "80", Port: 80})
 		h.Listen(nodeipc.Query{Key: "81", Port: 81})
 		h.Unlisten("80")

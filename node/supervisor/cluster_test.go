@@ -8,6 +8,7 @@ import (
 )
 
 func TestNodeWorker(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	// Nothing but closing its server at the signal: the channel would hold such a worker for ever.
 	b.start(b.node(1, `
@@ -28,6 +29,7 @@ func TestNodeWorker(t *testing.T) {
 }
 
 func TestNodeWaitReady(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -49,6 +51,7 @@ func TestNodeWaitReady(t *testing.T) {
 
 // READY=1 counts for a Node worker too.
 func TestNodeNotifySocket(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `
 		process.env.SUPERVISOR_TEST_HELPER = 'ready';
@@ -61,6 +64,7 @@ func TestNodeNotifySocket(t *testing.T) {
 
 // A worker that lets go of its channel gets no connection any more, and is ended if it does not end by itself.
 func TestNodeDisconnectsByItself(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `
 		require('net').createServer().listen(3000);
@@ -82,6 +86,7 @@ func TestNodeDisconnectsByItself(t *testing.T) {
 }
 
 func TestNodeStartFirst(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	script := `require('http').createServer().listen(3000);`
 	b.start(b.node(1, script), StartFirst)
@@ -98,6 +103,7 @@ func TestNodeStartFirst(t *testing.T) {
 
 // Without wait_ready the word of a worker counts for nothing: it would be given connections before it listens.
 func TestNodeSaysReadyUnasked(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -117,6 +123,7 @@ func TestNodeSaysReadyUnasked(t *testing.T) {
 
 // The channel stays open until a worker ends: apps speak to their parent at the very end, and take its loss for a reason to leave at once.
 func TestNodeWorkerSpeaksUntilItsEnd(t *testing.T) {
+	t.Parallel()
 	for name, fork := range map[string]bool{"cluster": false, "fork": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -142,6 +149,7 @@ func TestNodeWorkerSpeaksUntilItsEnd(t *testing.T) {
 
 // A worker that has nothing left to do ends, whatever it was told to end by, and whether or not it has closed its servers.
 func TestNodeWorkerWithNothingLeftToDo(t *testing.T) {
+	t.Parallel()
 	for name, script := range map[string]string{
 		"closes its servers":           `const s = require('http').createServer().listen(3000); process.on('SIGTERM', () => s.close());`,
 		"closes something else":        `require('http').createServer().listen(3000); process.on('SIGTERM', () => setTimeout(() => {}, 400));`,
@@ -168,6 +176,7 @@ func TestNodeWorkerWithNothingLeftToDo(t *testing.T) {
 
 // What a worker says after it has disconnected is passed over.
 func TestNodeWorkerSpeaksToNobody(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()

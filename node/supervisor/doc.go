@@ -14,14 +14,10 @@
 //
 // Errors: Start errors come back through Status, as a worker that failed; nothing here ends the node.
 //
-// Read supervisor.go (slots by app), spec.go (what a worker is started with), slotstate.go (a slot's state machine), slotevents.go,
-// slotstart.go and slotexit.go (its transitions), slot.go and slotactions.go (what runs it),
-// retire.go (how a worker is ended), process.go, baggage.go and environ.go (how one process is started), watch.go (its life and end), adopt.go (taking
-// over, handing over), minder.go, rounds.go, health.go, memory.go and files.go (automatic replacements), notify.go (when it is
-// ready), rise.go (the way to readiness), held.go (ports that another program holds), uncaught.go (workers that bind ports themselves), backoff.go,
-// healthgrpc.go (gRPC checks), embedded.go (workers inside the node), exposed.go (ports open to the network), output.go (what it writes), tend.go,
-// metrics.go. Packages of their own are cgroup (what holds all that a worker starts), procfs (where processes listen, what was left behind), clock,
-// globs (which files are watched), and tool (programs that are no workers). routing.go keeps a worker's place in the routing;
-// heartbeats.go takes blocked workers out of it; standby.go and package serves
-// keep connections from a healthy worker that must not get any.
+// Read supervisor.go and spec.go, then:
+//   - a slot: slotstate.go, slotevents.go, slotstart.go and slotexit.go (its state machine), slot.go and slotactions.go (what runs it)
+//   - a worker: worker.go, launch.go, startup.go, handler.go, health.go, standby.go, routing.go, retire.go and exitpolicy.go
+//   - automatic replacements: monitor.go, rounds.go, heartbeats.go and jobs.go, with the package policy
+//   - upgrades: record.go, rests.go and adopt.go
+//   - ports that the node does not have: held.go, uncaught.go and exposed.go
 package supervisor

@@ -34,7 +34,7 @@ func (v *variables) setAll(list []string) {
 }
 
 // environ builds a worker's environment: the node's own without what concerns the node alone, then the app's, then ours.
-func (o *Options) environ(node []string, p *process) []string {
+func (o *Options) environ(node []string, p *workerProcess) []string {
 	spec, slot := p.spec, strconv.Itoa(p.Slot)
 	v := appVariables(node, spec, p.account, habits(spec, slot))
 	if spec.Port > 0 {
@@ -119,7 +119,7 @@ func habits(spec Spec, slot string) []string {
 
 // preloads reports whether a process can load the preload script. A Node.js of version 20 that may read nothing but what it is told would end over it,
 // as would one whose user cannot reach it.
-func (o *Options) preloads(p *process) bool {
+func (o *Options) preloads(p *workerProcess) bool {
 	const locked = "--experimental-permission"
 	options := slices.ContainsFunc(p.spec.Env, func(kv string) bool { return strings.HasPrefix(kv, "NODE_OPTIONS=") && strings.Contains(kv, locked) })
 	return o.Preload != "" && !options && !slices.Contains(p.spec.Command, locked) && p.account.reads(o.Preload)

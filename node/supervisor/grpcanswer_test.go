@@ -31,9 +31,9 @@ func TestAnswersToTheGRPCCheck(t *testing.T) {
 		server.Config.Protocols = new(http.Protocols)
 		server.Config.Protocols.SetUnencryptedHTTP2(true)
 		server.Start()
-		p := newStillLife(t).add("a")
+		p := newIdleSupervisor(t).add("a")
 		p.Addr, p.spec.Health = server.Listener.Addr().String(), Health{GRPC: true, GRPCName: "db", Host: "h", Timeout: limit}
-		if got := fmt.Sprint(p.check()); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint((healthCheck{p}).check()); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)
 		}
 		server.Close()

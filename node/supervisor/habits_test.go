@@ -11,7 +11,7 @@ func TestVariablesThatProgramsKnow(t *testing.T) {
 	o := Options{Node: "n1", Preload: "/p.cjs"}
 	env := func(s Spec, slot int, node ...string) []string {
 		s.App = "API Server"
-		return o.environ(node, &process{spec: s, Worker: Worker{Slot: slot}, birth: birth{run: "r"}})
+		return o.environ(node, &workerProcess{spec: s, Worker: Worker{Slot: slot}, run: "r"})
 	}
 	pm2 := Account{PM2: true}
 	for name, c := range map[string]struct {

@@ -10,7 +10,7 @@ import (
 )
 
 // addSilent returns a Node.js worker that listens, and answers no ping.
-func addSilent(s *stillLife, app string) *process {
+func addSilent(s *idleSupervisor, app string) *workerProcess {
 	p := s.add(app)
 	p.run = "no process has this mark"
 	ours, theirs, err := nodeipc.Pair()
@@ -28,39 +28,42 @@ func addSilent(s *stillLife, app string) *process {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _, _ = p.Channel.Close(), theirs.Close() })
-	p.opened.Store(1)
+	setListenTime(p, 1)
 	return p
 }
 
 func TestSilence(t *testing.T) {
 	for _, c := range []struct {
 		name         string
-		change       func(*stillLife, *process)
+		change       func(*idleSupervisor, *workerProcess)
 		out, replace int // in which second; 0 = never
 	}{
-		{"plain", func(*stillLife, *process) {}, 2, 6},
-		{"clients wait", func(s *stillLife, _ *process) { s.r.tie = 4 * time.Second }, 4, 6},
-		{"clients wait long", func(s *stillLife, _ *process) { s.r.tie = time.Hour }, 6, 6},
-		{"may hang", func(_ *stillLife, p *process) { p.spec.Health.Hang = -1 }, 0, 0},
-		{"late looks", func(s *stillLife, _ *process) { s.late = true }, 0, 0},
-		{"never listened", func(_ *stillLife, p *process) { p.opened.Store(0) }, 0, 0},
-		{"strict", func(_ *stillLife, p *process) { p.opened.Store(0); p.spec.Health.Strict = true }, 2, 6},
-		{"listened late", func(_ *stillLife, p *process) { p.opened.Store(int64(2 * time.Second)) }, 3, 7},
+		{"plain", func(*idleSupervisor, *workerProcess) {}, 2, 6},
+		{"clients wait", func(s *idleSupervisor, _ *workerProcess) { s.r.tie = 4 * time.Second }, 4, 6},
+		{"clients wait long", func(s *idleSupervisor, _ *workerProcess) { s.r.tie = time.Hour }, 6, 6},
+		{"may hang", func(_ *idleSupervisor, p *workerProcess) { p.spec.Health.Hang = -1 }, 0, 0},
+		{"late looks", func(*idleSupervisor, *workerProcess) {}, 0, 0},
+		{"never listened", func(_ *idleSupervisor, p *workerProcess) { setListenTime(p, 0) }, 0, 0},
+		{"strict", func(_ *idleSupervisor, p *workerProcess) { setListenTime(p, 0); p.spec.Health.Strict = true }, 2, 6},
+		{"listened late", func(_ *idleSupervisor, p *workerProcess) { setListenTime(p, 2*time.Second) }, 3, 7},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStillLife(t)
-			s.sup.o.Traffic, s.silent = s.r, make(map[*process]time.Duration)
+			s := newIdleSupervisor(t)
+			s.sup.o.Traffic = s.r
 			p := addSilent(s, "a")
 			p.spec.Health.Hang = 6 * time.Second
 			c.change(s, p)
 			out, replace := 0, 0
 			for second := 0; second < 8 && replace == 0; second++ {
 				time.Sleep(time.Second)
-				s.lookAt(p, healthTally{}, 0, time.Now())
+				if c.name == "late looks" {
+					time.Sleep(2 * time.Second)
+				}
+				verdict := s.judgeWorkers(time.Now())[0]
 				if out == 0 && s.r.has("unroute a0") {
 					out = second
 				}
-				if q := s.queue["a"]; len(q) > 0 && q[0].abrupt && p.stuck() {
+				if verdict.IsUrgent {
 					replace = second
 				}
 			}
@@ -69,11 +72,10 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-func TestRecatch(t *testing.T) {
-	s := newStillLife(t)
-	all := []*process{addSilent(s, "a"), addSilent(s, "a"), s.add("a"), addSilent(s, "b")}
-	all[1].asked.Store(true)
+func TestWorkersThatBindTheirOwnPorts(t *testing.T) {
+	s := newIdleSupervisor(t)
+	all := []*workerProcess{addSilent(s, "a"), addSilent(s, "a"), s.add("a"), addSilent(s, "b")}
+	all[1].startup.askedForPort.Store(true)
 	all[2].Uncaught = []string{":80"}
-	s.recatch(all, time.Now())
-	s.want("workers that are replaced for binding their own ports", [][]string{s.queued("a"), s.queued("b")}, "[[a0] []]")
+	s.want("workers that are replaced for binding their own ports", s.listDoomed(time.Now()), "[a0]")
 }

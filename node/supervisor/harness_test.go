@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -33,6 +34,9 @@ const helperVariable = "SUPERVISOR_TEST_HELPER"
 func TestMain(m *testing.M) {
 	switch os.Getenv(helperVariable) {
 	case "":
+		if flag.Parse(); testing.Short() { // these tests wait, and hardly compute
+			_ = flag.Set("test.parallel", strconv.Itoa(max(runtime.GOMAXPROCS(0), 5)))
+		}
 		os.Exit(m.Run())
 	case "ready":
 		c, err := net.Dial("unixgram", os.Getenv("NOTIFY_SOCKET"))

@@ -12,9 +12,10 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
+
+	"meshnode/node/supervisor/policy"
 
 	"golang.org/x/sys/unix"
 
@@ -28,114 +29,44 @@ const (
 	jitter           = 0.1         // share by which an interval is varied, so that not all workers are asked at once
 )
 
-var errNotListening = errors.New("the worker does not listen")
+// healthCheck asks one worker.
+type healthCheck struct{ *workerProcess }
 
-// health is what the checks of one worker say.
-type health struct {
-	mu     sync.Mutex
-	ill    string // why it is ill, empty = well
-	last   string // the last check that failed
-	failed int    // checks in a row
-	passed int
-	closed bool // the last check was refused: the worker does not listen
-
-	allFail time.Time // when it was first left alone because all workers of its app fail; the minder owns it
-	blamed  int       // looks in a row at which it was ill, and not for a shared cause; the minder owns it
-}
-
-// checked reports whether the worker is asked. A Node.js worker that only had to accept is watched by its pulse.
-func (p *process) checked() bool {
-	return p.spec.Health.Path != "" || p.spec.Health.GRPC || p.spec.Health.TCP && p.Channel == nil && p.Addr != "" && !p.spec.Datagrams
-}
-
-// illness is why the worker is not well, empty if it is.
-func (p *process) illness() string {
-	p.health.mu.Lock()
-	defer p.health.mu.Unlock()
-	return p.health.ill
-}
-
-// ailing reports whether the worker has failed so many checks that it is to be replaced: twice what takes it out of the routing.
-func (p *process) ailing() bool {
-	p.health.mu.Lock()
-	defer p.health.mu.Unlock()
-	return p.health.ill != "" && p.health.failed >= 2*p.spec.Health.Fall
-}
-
-// isUp reports whether the worker has come up, and has only to pass its health check.
-func (p *process) isUp() bool {
+// run begins when the worker is up. It is ready at the first check that passes, or at once without checks.
+func (p healthCheck) run(dead <-chan struct{}) {
 	select {
-	case <-p.up:
-		return true
-	default:
-		return false
-	}
-}
-
-// lastFailure is what the last check that failed said.
-func (p *process) lastFailure() string {
-	p.health.mu.Lock()
-	defer p.health.mu.Unlock()
-	return p.health.last
-}
-
-// note takes in the outcome of a check of a worker that has passed one before.
-func (h *health) note(of Health, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closed = errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errNotListening); err == nil {
-		h.failed = 0
-		if h.passed++; h.passed >= of.Rise {
-			h.ill = ""
-		}
+	case <-p.startup.up:
+	case <-dead:
 		return
 	}
-	h.passed = 0
-	if h.failed++; h.failed >= of.Fall {
-		h.ill = "its health check fails: " + err.Error()
+	of := p.spec.Health
+	isChecked := of.Path != "" || of.GRPC || of.TCP && p.Channel == nil && p.Addr != "" && !p.spec.Datagrams // Node.js has its pulse
+	pause := func(d time.Duration) bool {
+		outlive(time.Duration(float64(d)*(1+jitter*(2*rand.Float64()-1))), dead, func() {})
+		return !isClosed(dead)
 	}
-}
-
-// mindHealth checks a worker that is up, until dead. The first check that passes makes it ready.
-func (p *process) mindHealth(dead <-chan struct{}) {
-	passed := p.record().Ready // by a former run of the node
-	if !passed {
-		select {
-		case <-p.up:
-		case <-dead:
-			return
+	if !p.record().Ready {
+		for isChecked {
+			err := p.check()
+			if err == nil {
+				break
+			}
+			if p.startup.checkFailure.Store(err.Error()); !pause(min(of.Interval, startingInterval)) {
+				return
+			}
 		}
+		p.Checks.await()
+		p.slot.report(p.workerProcess, readyEvent{p.ID})
+	} else if isChecked {
+		p.health.Record(p.check())
 	}
-	t := time.NewTimer(0)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-		case <-dead:
-			return
-		}
-		err := p.check()
-		switch {
-		case !passed && err != nil:
-			p.health.mu.Lock()
-			p.health.last = err.Error()
-			p.health.mu.Unlock()
-		case passed:
-			p.health.note(p.spec.Health, err)
-		default:
-			passed = true
-			p.reportReady()
-		}
-		next := p.spec.Health.Interval
-		if !passed {
-			next = min(next, startingInterval)
-		}
-		t.Reset(time.Duration(float64(next) * (1 + jitter*(2*rand.Float64()-1))))
+	for isChecked && pause(of.Interval) {
+		p.health.Record(p.check())
 	}
 }
 
 // check asks the worker once.
-func (p *process) check() error {
+func (p healthCheck) check() error {
 	ctx, cancel := context.WithTimeout(context.Background(), p.spec.Health.Timeout)
 	defer cancel()
 	defer p.Checks.Port.Store(0)
@@ -149,7 +80,7 @@ func (p *process) check() error {
 }
 
 // checkTCP connects, and no more.
-func (p *process) checkTCP(ctx context.Context) error {
+func (p healthCheck) checkTCP(ctx context.Context) error {
 	c, err := p.dial(ctx)
 	switch {
 	case ctx.Err() != nil:
@@ -160,7 +91,7 @@ func (p *process) checkTCP(ctx context.Context) error {
 	return c.Close()
 }
 
-func (p *process) checkHTTP(ctx context.Context) error {
+func (p healthCheck) checkHTTP(ctx context.Context) error {
 	of := p.spec.Health
 	var greeting greetingWatch
 	tr := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -196,7 +127,7 @@ func (p *process) checkHTTP(ctx context.Context) error {
 }
 
 // bindCheck settles from which port a check asks, before it connects.
-func (p *process) bindCheck(raw syscall.RawConn) error {
+func (p healthCheck) bindCheck(raw syscall.RawConn) error {
 	var err error
 	cerr := raw.Control(func(fd uintptr) {
 		if err = unix.Bind(int(fd), &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
@@ -211,7 +142,7 @@ func (p *process) bindCheck(raw syscall.RawConn) error {
 }
 
 // dial opens a connection to this very worker: to its private port, or by giving it one end of a socket pair.
-func (p *process) dial(ctx context.Context) (net.Conn, error) {
+func (p healthCheck) dial(ctx context.Context) (net.Conn, error) {
 	if p.Channel == nil {
 		d := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error { return p.bindCheck(raw) }}
 		d.SetMultipathTCP(false)
@@ -223,7 +154,7 @@ func (p *process) dial(ctx context.Context) (net.Conn, error) {
 	}
 	listens := slices.DeleteFunc(slices.Clone(p.record().Listens), func(q nodeipc.Query) bool { return q.UDP() || q.Port < 0 })
 	if len(listens) == 0 {
-		return nil, errNotListening
+		return nil, policy.ErrNotListening
 	}
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

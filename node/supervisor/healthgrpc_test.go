@@ -25,9 +25,9 @@ func TestHTTPCheckOfAGRPCWorkerNamesTheHealthType(t *testing.T) {
 			c.Close()
 		}
 	})
-	p := &process{spec: Spec{Health: Health{Path: "/healthz", Timeout: time.Minute}}}
+	p := &workerProcess{spec: Spec{Health: Health{Path: "/healthz", Timeout: time.Minute}}}
 	p.Addr, p.Checks = ln.Addr().String(), newChecks(p.spec)
-	if err := p.check(); err == nil || !strings.Contains(err.Error(), "use the health type grpc") {
+	if err := (healthCheck{p}).check(); err == nil || !strings.Contains(err.Error(), "use the health type grpc") {
 		t.Error(err)
 	}
 }

@@ -22,7 +22,7 @@ type Traffic interface {
 
 // heartbeats keeps Node.js workers out of the routing while their event loop is blocked. Under traffic they report every 100 ms. Workers of
 // an idle app have no timer, and only answer the ping of each second. It checks when a report can first be overdue, and when an overdue
-// one arrives. The minder's goroutine owns it.
+// one arrives. The monitor's goroutine owns it.
 type heartbeats struct {
 	sup   *Supervisor
 	woken chan struct{} // an idle app has a client again, or a quiet worker has reported
@@ -36,12 +36,7 @@ func newHeartbeats(s *Supervisor) *heartbeats {
 	return &heartbeats{sup: s, woken: make(chan struct{}, 1), timer: stoppedTimer()}
 }
 
-func (h *heartbeats) wake() {
-	select {
-	case h.woken <- struct{}{}:
-	default:
-	}
-}
+func (h *heartbeats) wake() { wake(h.woken) }
 
 // followTraffic lets the workers of idle apps rest, and wakes the others.
 func (h *heartbeats) followTraffic() {
@@ -73,7 +68,7 @@ func (h *heartbeats) check() {
 		return
 	}
 	var first time.Duration // until the next worker can be quiet
-	quiet, reports := make(map[*process]bool), make(map[string]bool)
+	quiet, reports := make(map[*workerProcess]bool), make(map[string]bool)
 	all := h.sup.serving()
 	for _, p := range all {
 		if p.Channel != nil && p.spec.Health.Hang >= 0 {

@@ -20,14 +20,13 @@ import (
 // on, ends in order, or crashes; all three serve nobody. So the port is watched, and the worker started again once it is free.
 
 // noteDenial remembers a TCP port that the worker was refused, until it gets it.
-func (p *process) noteDenial(q nodeipc.Query, reply nodeipc.Reply) {
+func (p *workerProcess) noteDenial(q nodeipc.Query, reply nodeipc.Reply) {
 	denied := reply.Errno == -int(syscall.EADDRINUSE)
 	same := func(other nodeipc.Query) bool { return other.Key == q.Key }
-	if q.UDP() || q.Port <= 0 || denied == slices.ContainsFunc(p.notes.getWaits().Denied, same) {
+	if q.UDP() || q.Port <= 0 || denied == slices.ContainsFunc(p.record().Denied, same) {
 		return
 	}
-	p.note(func(*record) {
-		w := &p.notes.waits
+	p.note(func(w *workerRecord) {
 		w.Denied = slices.DeleteFunc(slices.Clone(w.Denied), same)
 		if denied && len(w.Denied) < maxOwn {
 			w.Denied = append(w.Denied, q)
@@ -36,11 +35,11 @@ func (p *process) noteDenial(q nodeipc.Query, reply nodeipc.Reply) {
 }
 
 // stranded is the port that a worker which listens on nothing was not given.
-func (p *process) stranded() (q nodeipc.Query, ok bool) {
+func (p *workerProcess) stranded() (q nodeipc.Query, ok bool) {
 	if p.listened() {
 		return q, false
 	}
-	denied := p.notes.getWaits().Denied
+	denied := p.record().Denied
 	if len(denied) == 0 {
 		return q, false
 	}
@@ -48,7 +47,7 @@ func (p *process) stranded() (q nodeipc.Query, ok bool) {
 }
 
 // freed reports whether the worker would be given the port now. For a moment it is said to listen on it: the node opens the port at once, and clients wait there.
-func (p *process) freed(q nodeipc.Query) bool {
+func (p *workerProcess) freed(q nodeipc.Query) bool {
 	w := p.Worker
 	w.Adopted, q.Own = false, false
 	r := p.sup.o.Router.Listen(w, q)
@@ -62,23 +61,23 @@ func (p *process) freed(q nodeipc.Query) bool {
 	return true
 }
 
-// reclaim has workers started again whose ports are free by now, and speaks of the others: a moment after they asked, for some apps try the next port.
-func (m *minder) reclaim(now time.Time) {
+// checkHeldPorts restarts the workers whose port is free now. It leaves each alone for one tick, because some apps try the next port.
+func (m *monitor) checkHeldPorts() {
+	before := m.withoutPort
+	m.withoutPort = nil
 	for _, sl := range m.slots.list() {
 		p := sl.latest.Load()
 		if p == nil {
 			continue
 		}
-		q, ok := p.stranded()
-		switch {
-		case !ok:
-			p.stranding = time.Time{}
-		case p.stranding.IsZero():
-			p.stranding = now
-		case p.freed(q):
-			sl.offer(portFreeEvent{p.ID, fmt.Sprintf("port %d is free", q.Port)})
-		default:
-			sl.offer(portHeldEvent{p.ID})
+		if q, lacksPort := p.stranded(); lacksPort {
+			switch m.withoutPort = append(m.withoutPort, p); {
+			case !slices.Contains(before, p):
+			case p.freed(q):
+				sl.offer(portFreeEvent{p.ID, fmt.Sprintf("port %d is free", q.Port)})
+			default:
+				sl.offer(portHeldEvent{p.ID})
+			}
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 // A worker whose port another program holds is started again once that one has gone, whatever its app makes of the error.
 func TestPortThatIsHeld(t *testing.T) {
+	t.Parallel()
 	for name, then := range map[string]string{
 		"logs it and goes on": "console.log(e.code); setInterval(() => {}, 1000)",
 		"ends in order":       "process.exit(0)",
@@ -47,7 +48,7 @@ func TestPortFinderIsLeftAlone(t *testing.T) {
 		server.on('error', () => server.listen(3001)).listen(3000);`), StartFirst)
 	st := b.ready(1)
 	b.r.refuse.Store(false)
-	looks := time.Now().Add(3 * mindEvery)
+	looks := time.Now().Add(3 * monitorInterval)
 	b.shows("three looks", func() bool { return time.Now().After(looks) })
 	if now := b.sup.Status()[0]; now.PID != st.PID || now.Error != "" {
 		t.Errorf("status %+v", now)

@@ -13,6 +13,7 @@ import (
 const began = "echo start\n"
 
 func TestRestartOff(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.sh(1, "exit 0")
 	s.Restart.Off = true
@@ -30,6 +31,7 @@ func TestRestartOff(t *testing.T) {
 
 // A worker that ended by itself while its successor started is not started again when nothing becomes of that.
 func TestRestartOffDuringAReplacement(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.sh(1, "trap 'exit 0' USR1\n"+roles["ready"]+"\n"+roles["wait"])
 	s.Restart.Off = true
@@ -48,6 +50,7 @@ func TestRestartOffDuringAReplacement(t *testing.T) {
 }
 
 func TestStopExitCodes(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		script string
 		done   bool
@@ -72,6 +75,7 @@ func TestStopExitCodes(t *testing.T) {
 
 // A program that ends with 0 and never was to serve has done its work: it runs again, and that is no failure.
 func TestProgramThatRunsAgainAndAgain(t *testing.T) {
+	t.Parallel()
 	for name, of := range map[string]func(b *bench) Spec{
 		"script":  func(b *bench) Spec { return b.sh(1, began+"exit 0") },
 		"Node.js": func(b *bench) Spec { return b.node(1, "console.log('start'); process.exit(0)") },
@@ -94,6 +98,7 @@ func TestProgramThatRunsAgainAndAgain(t *testing.T) {
 }
 
 func TestJobThatSucceedsIsNotSaidToEndEarly(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	exits := make(chan Exit, 8)
 	b.o.OnExit = func(e Exit) { exits <- e }
@@ -108,6 +113,7 @@ func TestJobThatSucceedsIsNotSaidToEndEarly(t *testing.T) {
 
 // A server that ends before it listens has failed, whatever its exit code.
 func TestServerThatEndsInOrderHasFailed(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, "process.exit(0)")
 	s.Clients = []string{":3000"}
@@ -118,6 +124,7 @@ func TestServerThatEndsInOrderHasFailed(t *testing.T) {
 }
 
 func TestGivenUpAfterFailedStarts(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.sh(1, began+"exit 4")
 	s.Restart.Max, s.Restart.Backoff = 3, time.Millisecond
@@ -132,6 +139,7 @@ func TestGivenUpAfterFailedStarts(t *testing.T) {
 
 // A worker that lived long enough is no failed start, however often it ends.
 func TestMinUptime(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec(1, "ready")
 	s.Restart.MinUptime, s.Restart.Max, s.Restart.Delay = time.Nanosecond, 1, time.Millisecond
@@ -140,6 +148,7 @@ func TestMinUptime(t *testing.T) {
 }
 
 func TestFixedDelay(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.sh(1, began+"exit 4")
 	s.Restart.Delay, s.Restart.Max = time.Hour, 5
@@ -150,6 +159,7 @@ func TestFixedDelay(t *testing.T) {
 }
 
 func TestStopSignal(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.sh(1, "trap 'echo got INT; exit 0' INT\ntrap 'echo got TERM; exit 0' TERM\n"+roles["ready"]+"\nwhile :; do sleep 0.05; done") // what runs in a shell's background ignores SIGINT
 	s.Account.StopSignal = "SIGINT"
@@ -163,6 +173,7 @@ func TestStopSignal(t *testing.T) {
 }
 
 func TestStopMessage(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		handler string
 		killed  int
@@ -193,6 +204,7 @@ func TestStopMessage(t *testing.T) {
 }
 
 func TestLeaveTree(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -245,6 +257,7 @@ func TestVariablesOfTheApp(t *testing.T) {
 }
 
 func TestAccount(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	if os.Getuid() != 0 {
 		s := b.sh(1, "exit")
@@ -302,6 +315,7 @@ func helper(t *testing.T, b *bench) string {
 
 // A successor that becomes ready and dies within the watch time is refused, and never had a client.
 func TestSuccessorDiesWithinTheWatchTime(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "polite ready wait"), StartFirst)
 	old := b.ready(1)
@@ -318,6 +332,7 @@ func TestSuccessorDiesWithinTheWatchTime(t *testing.T) {
 }
 
 func TestWatchTimeEnds(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec(1, "polite ready wait")
 	s.Times.Watch = 300 * time.Millisecond
@@ -339,6 +354,7 @@ func TestWatchTimeEnds(t *testing.T) {
 
 // A worker that had not proved itself when a successor came goes on with that when nothing becomes of the successor.
 func TestProofGoesOn(t *testing.T) {
+	t.Parallel()
 	for name, undo := range map[string]func(b *bench, first Spec){
 		"refused":    func(*bench, Spec) {},
 		"taken back": func(b *bench, first Spec) { b.start(first, StartFirst) },
@@ -367,6 +383,7 @@ func TestProofGoesOn(t *testing.T) {
 
 // The old worker dies while its successor is ready and only has to stay up: it serves at once.
 func TestReadySuccessorStandsIn(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -386,6 +403,7 @@ func TestReadySuccessorStandsIn(t *testing.T) {
 }
 
 func TestReleaseTakenBackInMidStart(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	first := b.spec(1, "polite ready wait")
 	b.start(first, StartFirst)
@@ -402,6 +420,7 @@ func TestReleaseTakenBackInMidStart(t *testing.T) {
 
 // A signal reaches every worker once, and restarts can be counted anew.
 func TestSignalAndReset(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec(1, "ready wait")
 	s.Command = []string{"sh", "-c", `trap 'echo got it' USR2; ` + helperVariable + `=ready "$HELPER"; while :; do sleep 0.02; done`}

@@ -13,6 +13,7 @@ import (
 
 // What a worker's tree listens on by itself, and nothing else.
 func TestListeningOfATree(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.sh(1, roles["listen"]+" & \n"+roles["ready"]+"\nwait")
 	s.Serves, s.WaitReady = true, false // ready once it accepts on PORT
@@ -53,6 +54,7 @@ func TestKernelAddresses(t *testing.T) {
 
 // A launcher's app is caught, the launcher is not.
 func TestNodeWorkerBelowALauncher(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `
 		require('http').createServer().listen(3000, () => console.log('up'));

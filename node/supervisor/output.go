@@ -12,27 +12,27 @@ import (
 const outputGrace = time.Second
 
 // openLogs keeps what the process writes, over our ends of its pipes.
-func (p *process) openLogs(s *slot, out, errs *os.File, leftover [2][]byte) {
-	s.logs.SetPolicy(p.spec.Logs)
-	p.output = s.logs.Attach(out, errs, leftover)
+func (p *workerProcess) openLogs(out, errs *os.File, leftover [2][]byte) {
+	p.slot.logs.SetPolicy(p.spec.Logs)
+	p.output = p.slot.logs.Attach(out, errs, leftover)
 }
 
 // finish waits until everything is stored that the process wrote.
-func (p *process) finish() {
+func (p *workerProcess) finish() {
 	if p.output != nil {
 		p.output.Wait(outputGrace)
 	}
 }
 
 // remark stores a line of our own with the process's errors.
-func (p *process) remark(text string) {
+func (p *workerProcess) remark(text string) {
 	if p.output != nil {
 		p.output.Note(text)
 	}
 }
 
 // tail is what the process wrote last, errors first.
-func (p *process) tail() []string {
+func (p *workerProcess) tail() []string {
 	if p.output == nil {
 		return nil
 	}

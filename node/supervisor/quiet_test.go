@@ -86,7 +86,7 @@ func TestWorkerWithClientsOfItsOwn(t *testing.T) {
 // Ill and silent are reasons of their own: both must be gone before a worker is back.
 func TestReasonsToStepOut(t *testing.T) {
 	r := &router{poke: make(chan struct{}, 1), ws: make(map[string]Worker)}
-	p := &process{Worker: Worker{ID: "w"}, place: place{router: r}}
+	p := &workerProcess{Worker: Worker{ID: "w"}, place: place{router: r}}
 	p.route()
 	p.hush(true)
 	p.hush(true)

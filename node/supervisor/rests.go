@@ -15,7 +15,7 @@ const keptRests = "rest/"
 
 // rest is what the keeper knows of a slot without a process.
 type rest struct {
-	keeper *keeper.Client
+	keeper recordStore
 	name   string
 	noted  bool
 }
@@ -27,7 +27,7 @@ type resting struct {
 }
 
 func (s *Supervisor) restOf(app string, index int) rest {
-	return rest{keeper: s.o.Keeper, name: keptRests + app + "/" + strconv.Itoa(index)}
+	return rest{keeper: s.records, name: keptRests + app + "/" + strconv.Itoa(index)}
 }
 
 // note tells the keeper that the slot has no process, and why.

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,16 +9,16 @@ import (
 )
 
 func TestWhatEndsADrain(t *testing.T) {
-	for name, end := range map[string]func(*process){
+	for name, end := range map[string]func(*workerProcess){
 		"deadline":    nil,
-		"exit":        func(p *process) { close(p.done) },
-		"hurry":       func(p *process) { close(p.sup.hurry) },
-		"halt":        (*process).cutOffClients,
-		"total limit": func(p *process) { close(p.sup.drained) },
-		"hand-over":   func(p *process) { close(p.sup.frozen) },
+		"exit":        func(p *workerProcess) { close(p.done) },
+		"hurry":       func(p *workerProcess) { close(p.sup.hurry) },
+		"halt":        (*workerProcess).cutOffClients,
+		"total limit": func(p *workerProcess) { close(p.sup.drained) },
+		"hand-over":   func(p *workerProcess) { close(p.sup.frozen) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, begun, want := newStillLife(t), time.Now(), time.Minute
+			s, begun, want := newIdleSupervisor(t), time.Now(), time.Minute
 			s.r.hold, s.sup.hurry = make(chan struct{}), make(chan struct{})
 			s.sup.drained, s.sup.frozen = make(chan struct{}), make(chan struct{})
 			p := s.add("a")
@@ -34,29 +33,6 @@ func TestWhatEndsADrain(t *testing.T) {
 	}
 }
 
-func TestHowLongAWorkerMayTakeToEnd(t *testing.T) {
-	for drain, want := range map[drainPolicy]time.Duration{drainAlways: time.Minute, drainNever: time.Second} {
-		synctest.Test(t, func(t *testing.T) {
-			s, begun := newStillLife(t), time.Now()
-			p := s.add("a")
-			p.life.reaped = true // there is no process to signal
-			p.spec.Times, p.retired = Times{Drain: time.Hour, Kill: time.Minute}, &retireAction{drain: drain}
-			s.want("ended, after, asked", []any{s.sup.ended(p), time.Since(begun), p.record().Asked}, []any{false, want, true})
-			p.life.over.Store(true)
-			s.want("ended once its group is gone", s.sup.ended(p), true)
-		})
-	}
-}
-
-func TestSignalsOfAWorker(t *testing.T) {
-	s := newStillLife(t)
-	s.want("signals", []syscall.Signal{stopSignal(""), stopSignal("SIGINT")}, []syscall.Signal{syscall.SIGTERM, syscall.SIGINT})
-	p := &process{Worker: Worker{PID: 7}}
-	s.want("target", p.reach(), -7)
-	p.spec.Account.LeaveTree = true
-	s.want("target that leaves its tree", p.reach(), 7)
-}
-
 func TestWhichExitsAreFinishedWork(t *testing.T) {
 	for _, c := range []struct {
 		spec Spec
@@ -69,26 +45,27 @@ func TestWhichExitsAreFinishedWork(t *testing.T) {
 		{Spec{Restart: Restart{Off: true}}, 1, "[true false]"},
 		{Spec{Serves: true, Restart: Restart{StopExitCodes: []int{0}}}, 0, "[true true]"},
 	} {
-		p := &process{spec: c.spec}
-		p.end.status = c.code << 8
-		newStillLife(t).want("stays, worked", []bool{p.stays(), p.worked()}, c.want)
+		p := &workerProcess{spec: c.spec}
+		p.exit.Status = c.code << 8
+		newIdleSupervisor(t).want("stays, worked", []bool{p.stays(), p.worked()}, c.want)
 	}
 }
 
 func TestWhenAWorkerNeedNotListen(t *testing.T) {
-	s := newStillLife(t)
+	s := newIdleSupervisor(t)
 	p := s.add("a")
-	calm := func(spec Spec) time.Duration {
+	findQuietTime := func(spec Spec) time.Duration {
 		spec.App, spec.Mode = "a", ModeCluster
-		return p.slot.calm(spec)
+		return p.slot.findQuietTime(spec)
 	}
-	s.want("mode port", p.slot.calm(Spec{Mode: ModePort}), "0s")
-	s.want("said to listen", []time.Duration{calm(Spec{Port: 80}), calm(Spec{Serves: true})}, "[0s 0s]")
-	s.sup.rises.note("a", 5*time.Second)
-	s.sup.rises.note("a", time.Second)
-	s.want("others have listened", calm(Spec{}), "15s")
+	s.want("mode port", p.slot.findQuietTime(Spec{Mode: ModePort}), "0s")
+	s.want("said to listen", []time.Duration{findQuietTime(Spec{Port: 80}), findQuietTime(Spec{Serves: true})}, "[0s 0s]")
+	s.sup.startTimes.note("a", 5*time.Second)
+	s.sup.startTimes.note("a", time.Second)
+	s.want("others have listened", findQuietTime(Spec{}), "15s")
 	p.slot.lastReady = p
-	s.want("predecessor never listened", []time.Duration{calm(Spec{Port: 80}), calm(Spec{Command: []string{"npm"}})}, "[3s 10s]")
-	p.opened.Store(1)
-	s.want("predecessor listened", calm(Spec{}), "0s")
+	s.want("predecessor never listened", []time.Duration{findQuietTime(Spec{Port: 80}), findQuietTime(Spec{Command: []string{"npm"}})},
+		"[3s 10s]")
+	setListenTime(p, 1)
+	s.want("predecessor listened", findQuietTime(Spec{}), "0s")
 }

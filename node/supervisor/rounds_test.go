@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"meshnode/node/supervisor/policy"
 )
 
 // runs counts how often a program was started that adds a line to a file.
@@ -152,7 +154,7 @@ func TestJobRunsToItsEnd(t *testing.T) {
 	if text, err := os.ReadFile(file); err != nil || string(text) != "1 begins\n1 ends\n" {
 		t.Errorf("%q %v", text, err)
 	}
-	b.sup.minder.begin("app", "its time has come")
+	b.sup.monitor.queue.BeginRound("app", policy.Round{Since: time.Now()})
 	b.until("it runs by the clock", func(s Status) bool { return s.Release == 2 && s.Done && !s.Asleep })
 	if n := runs(t, file); n != 4 {
 		t.Errorf("%d lines", n)

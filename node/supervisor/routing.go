@@ -22,7 +22,7 @@ type place struct {
 }
 
 // route takes the process into the routing, where it may be on standby. It returns false if the process has left for good.
-func (p *process) route() bool {
+func (p *workerProcess) route() bool {
 	p.place.mu.Lock()
 	defer p.place.mu.Unlock()
 	if !p.place.left && !p.place.inside {
@@ -34,7 +34,7 @@ func (p *process) route() bool {
 
 // unroute takes the process out of the routing for good, and reports whether it was there. From its return on the process is
 // given no new connection, whoever called it first.
-func (p *process) unroute() bool {
+func (p *workerProcess) unroute() bool {
 	p.place.mu.Lock()
 	defer p.place.mu.Unlock()
 	was := p.place.inside || p.place.outside
@@ -47,7 +47,7 @@ func (p *process) unroute() bool {
 }
 
 // stepOut takes an ill worker out of the routing, and back in when it is well again. It reports whether that is a change.
-func (p *process) stepOut(ill bool) bool {
+func (p *workerProcess) stepOut(ill bool) bool {
 	p.place.mu.Lock()
 	defer p.place.mu.Unlock()
 	changed := p.place.ill != ill && (p.place.inside || p.place.outside)
@@ -57,7 +57,7 @@ func (p *process) stepOut(ill bool) bool {
 }
 
 // hush takes a worker out of the routing that says nothing at this moment, and back in at its next word.
-func (p *process) hush(quiet bool) {
+func (p *workerProcess) hush(quiet bool) {
 	p.place.mu.Lock()
 	defer p.place.mu.Unlock()
 	p.place.quiet = quiet
@@ -65,7 +65,7 @@ func (p *process) hush(quiet bool) {
 }
 
 // follow carries out what the worker's state means to the routing. The lock is held.
-func (p *process) follow() {
+func (p *workerProcess) follow() {
 	out := p.place.ill || p.place.quiet || p.place.standby
 	switch {
 	case p.place.left:

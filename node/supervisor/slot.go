@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/node/supervisor/policy"
+
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/supervisor/output"
@@ -19,15 +21,17 @@ type slot struct {
 	log    hclog.Logger
 	cmds   chan slotEvent
 	events chan slotEvent // from its processes
-	exits  chan *process
+	exits  chan *workerProcess
 	ended  chan struct{}
 	logs   *output.Slot
 	rest   rest
 
+	memory policy.Memory // the monitor owns it
+
 	// owned by run
 	state     slotState
-	processes map[string]*process // by ID, until their exit is handled
-	lastReady *process
+	processes map[string]*workerProcess // by ID, until their exit is handled
+	lastReady *workerProcess
 
 	shown
 }
@@ -35,17 +39,17 @@ type slot struct {
 // shown is what others may look at at any time.
 type shown struct {
 	status  atomic.Pointer[Status]
-	serving atomic.Pointer[process] // ready, and nobody has told it to end
+	serving atomic.Pointer[workerProcess] // ready, and nobody has told it to end
 	runs    atomic.Pointer[Spec]    // what the worker was, or is to be, started with
-	latest  atomic.Pointer[process] // the last one that was started with no older one beside it
+	latest  atomic.Pointer[workerProcess] // the last one that was started with no older one beside it
 	alive   processSet              // the ones still running
 }
 
 func newSlot(sup *Supervisor, app string, index int, release uint64) *slot {
 	s := &slot{sup: sup, app: app, index: index, log: sup.log.With("worker", app+"/"+strconv.Itoa(index)),
 		// The slot reads events and exits until all its processes have ended.
-		cmds: make(chan slotEvent, 8), events: make(chan slotEvent), exits: make(chan *process), ended: make(chan struct{}),
-		logs: sup.book.Slot(app, index, sup.book.Policy(app)), rest: sup.restOf(app, index), processes: make(map[string]*process)}
+		cmds: make(chan slotEvent, 8), events: make(chan slotEvent), exits: make(chan *workerProcess), ended: make(chan struct{}),
+		logs: sup.book.Slot(app, index, sup.book.Policy(app)), rest: sup.restOf(app, index), processes: make(map[string]*workerProcess)}
 	s.state.status = Status{App: app, Slot: index, State: StateStarting, Release: release}
 	s.storeStatus()
 	return s
@@ -82,7 +86,7 @@ func (s *slot) run() {
 		case p := <-s.exits:
 			s.handle(s.recordExit(p))
 			// Not before: the node's next process would restart a program that is not known to have done its work.
-			_ = s.sup.o.Keeper.Drop(keptAs(p.ID))
+			_ = s.sup.records.Drop(keptAs(p.ID))
 			s.sup.poke() // its release may be unused now
 		case <-timer.C:
 			s.handle(timeoutEvent{})
@@ -132,16 +136,16 @@ func (s *slot) perform(actions []slotAction) (result slotEvent) {
 }
 
 // recordExit forgets a process that has ended, tells the hooks, and collects what the state machine needs to know.
-func (s *slot) recordExit(p *process) exitEvent {
+func (s *slot) recordExit(p *workerProcess) exitEvent {
 	delete(s.processes, p.ID)
 	s.serving.CompareAndSwap(p, nil)
 	if files := s.sup.o.Files; files != nil {
 		files.AfterExit(p.spec)
 	}
 	if s.sup.o.OnExit != nil {
-		s.sup.o.OnExit(p.lastWord())
+		s.sup.o.OnExit(describeExit(p))
 	}
-	e := exitEvent{id: p.ID, how: p.end.String(), code: p.end.code(), noRestart: p.stays(), finished: p.worked()}
+	e := exitEvent{id: p.ID, how: p.exit.String(), code: p.exit.Code(), noRestart: p.stays(), finished: p.worked()}
 	if e.tail = p.tail(); !s.state.restartsOnExit(p.ID) {
 		return e
 	}
@@ -193,7 +197,7 @@ func (s *slot) tell(c slotEvent) bool {
 }
 
 // report gives the slot news of a process, unless that has ended.
-func (s *slot) report(p *process, e slotEvent) {
+func (s *slot) report(p *workerProcess, e slotEvent) {
 	select {
 	case s.events <- e:
 	case <-p.done:

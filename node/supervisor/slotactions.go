@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/supervisor/policy"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -26,7 +28,7 @@ func (a spawnAction) perform(s *slot) slotEvent {
 	if a.successor {
 		s.publish() // a start may wait for the disk, and the slot must count as busy meanwhile
 	}
-	p, err := s.start(*a.spec)
+	p, err := s.startWorker(*a.spec)
 	if err != nil {
 		return spawnFailedEvent{a.spec.Release, err.Error()}
 	}
@@ -37,7 +39,7 @@ func (a spawnAction) perform(s *slot) slotEvent {
 	return spawnedEvent{p.describeWorker(workerStarting)}
 }
 
-func (p *process) describeWorker(phase workerPhase) workerState {
+func (p *workerProcess) describeWorker(phase workerPhase) workerState {
 	return workerState{phase: phase, id: p.ID, pid: p.PID, spec: &p.spec, startedAt: p.started}
 }
 
@@ -51,11 +53,11 @@ func (a inspectAction) perform(s *slot) slotEvent {
 	p := s.processes[a.id]
 	e := inspectedEvent{id: a.id}
 	if !a.portHeld {
-		if e.limit = s.sup.rises.patience(p.spec); time.Since(p.started) >= e.limit {
-			e.limit += excused(lacked(p.run), e.limit)
+		if e.limit = s.sup.startTimes.findStartLimit(p.spec); time.Since(p.started) >= e.limit {
+			e.limit += min(measureCPUWait(p.run), e.limit)
 		}
-		e.unhealthy = p.isUp() && p.Checks.pending() == ""
-		e.almostReady = !e.unhealthy && p.excuse() && p.settled.Load()
+		e.unhealthy = isClosed(p.startup.up) && p.Checks.pending() == ""
+		e.almostReady = !e.unhealthy && p.startup.advance(policy.MessageOverdue)
 	}
 	_, e.lacksPort = p.stranded()
 	e.problem, e.tail = p.awaited(), p.tail()
@@ -77,9 +79,9 @@ type promoteAction struct{ id string }
 
 func (a promoteAction) perform(s *slot) slotEvent {
 	p := s.processes[a.id]
-	p.ready, s.lastReady = true, p
+	s.lastReady = p
 	s.serving.Store(p)
-	p.note(func(r *record) { r.Ready, r.Restarts = true, s.state.status.Restarts })
+	p.note(func(r *workerRecord) { r.Ready, r.Restarts = true, s.state.status.Restarts })
 	return nil
 }
 
@@ -115,13 +117,13 @@ func (a retireAction) perform(s *slot) slotEvent {
 	if r := p.record(); a.adopted && !r.Asked && s.sup.o.OnDraining != nil { // one that was told to stop has had its time
 		s.sup.o.OnDraining(p.Worker, r.clientPorts())
 	}
-	if a.drain == drainUnlessBlocked && p.stuck() {
+	if a.drain == drainUnlessBlocked && p.Channel != nil && p.Channel.Silent() >= policy.StuckTime {
 		a.drain = drainNever
 	}
 	p.retired = &a
 	s.serving.CompareAndSwap(p, nil)
-	p.note(func(r *record) { r.Retiring, p.notes.waits.Replacing = true, s.state.status.Replacing })
-	served := p.ready // also one that has left the routing by itself may have connections
+	p.note(func(r *workerRecord) { r.Retiring, r.Replacing = true, s.state.status.Replacing })
+	served := p.record().Ready // also one that has left the routing by itself may have connections
 	s.sup.wg.Go(func() { s.sup.retire(s, p, served) })
 	return nil
 }
@@ -129,7 +131,7 @@ func (a retireAction) perform(s *slot) slotEvent {
 type killAction struct{ id string }
 
 func (a killAction) perform(s *slot) slotEvent {
-	s.processes[a.id].kill()
+	s.processes[a.id].process.Kill()
 	return nil
 }
 

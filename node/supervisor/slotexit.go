@@ -116,6 +116,8 @@ func (t *transition) finish(e exitEvent) {
 	st.Worker, st.Done, st.Ran, st.Again = e.id, true, e.finished, describeSchedule(t.spec)
 	if e.code != 0 && st.Refused == 0 {
 		st.Error, st.Tail = e.how, e.tail
+	} else if e.finished && st.Refused == 0 {
+		st.Error, st.Tail = "", nil
 	}
 	t.do(logInfo("worker ended, and stays so", "reason", e.how), saveInactiveAction{})
 }

@@ -38,49 +38,53 @@ const (
 
 // Spec is what a worker is started with. It is not changed after it was handed over.
 type Spec struct {
-	App       string
-	Release   uint64
-	Command   []string // Command is argv; a bare program name is looked up in PATH.
-	Dir       string   // Dir is the absolute working directory.
-	Env       []string // Env holds "KEY=value", laid over the node's own environment.
-	Tools     []string // Tools are folders that come first in PATH.
-	Site      bool     // Site: it is deployed for a host or a path, so only a fixed port counts as listening.
-	Mode      Mode
-	Port      int  // Port is the value of PORT in mode cluster; 0 leaves it unset.
-	Serves    bool // Serves is set when clients are known to reach the app, in mode cluster by its host: the worker must listen.
-	WaitReady bool // WaitReady: ready once the worker says so, and not before. Otherwise its word counts for nothing.
-	Times     Times
-	Account   Account
-	Restart   Restart
-	Health    Health
-	Logs      output.Policy // Logs says how the output is kept.
+	App     string   `json:"App"`
+	Release uint64   `json:"Release"`
+	Command []string `json:"Command"` // argv; a bare program name is looked up in PATH.
+	Dir     string   `json:"Dir"`     // the absolute working directory.
+	Env     []string `json:"Env"`     // Env holds "KEY=value", laid over the node's own environment.
+	Tools   []string `json:"Tools"`   // folders that come first in PATH.
+	Site    bool     `json:"Site"`    // it is deployed for a host or a path, so only a fixed port counts as listening.
+	Mode    Mode     `json:"Mode"`
+	Port    int      `json:"Port"` // the value of PORT in mode cluster; 0 leaves it unset.
+	// Serves: set when clients are known to reach the app, in mode cluster by its host: the worker must listen.
+	Serves    bool          `json:"Serves"`
+	WaitReady bool          `json:"WaitReady"` // ready once the worker says so, and not before. Otherwise its word counts for nothing.
+	Times     Times         `json:"Times"`
+	Account   Account       `json:"Account"`
+	Restart   Restart       `json:"Restart"`
+	Health    Health        `json:"Health"`
+	Logs      output.Policy `json:"Logs"` // Logs says how the output is kept.
 	Guess
 }
 
 // Times are the deadlines of a worker's start and end.
 type Times struct {
-	Listen time.Duration // Listen is how long a worker may take to become ready.
-	Watch  time.Duration // Watch is how long the successor of a worker must stay up, ready, before it takes its place.
-	Drain  time.Duration // Drain is how long open connections may take to finish before a stop.
-	Kill   time.Duration // Kill is how long the process may take to end after the stop signal.
+	Listen time.Duration `json:"Listen"` // how long a worker may take to become ready.
+	Watch  time.Duration `json:"Watch"`  // how long the successor of a worker must stay up, ready, before it takes its place.
+	Drain  time.Duration `json:"Drain"`  // how long open connections may take to finish before a stop.
+	Kill   time.Duration `json:"Kill"`   // how long the process may take to end after the stop signal.
 }
 
 // Account is what a worker's processes are given beside command and environment.
 type Account struct {
-	User, Group  string   // User and Group are names or numbers; empty for the node's own.
-	InstanceVar  string   // InstanceVar names the variable with the slot.
-	IncrementVar string   // IncrementVar names a variable of Env that grows with the slot.
-	FilterEnv    []string // FilterEnv are names of the node's variables to leave out; a trailing "*" stands for the rest.
-	StopSignal   string   // StopSignal is such as "SIGINT"; empty for SIGTERM.
-	StopMessage  bool     // StopMessage sends Node's message "shutdown" instead.
-	Fork         bool     // Fork runs a Node.js worker as a program of its own, and not as a worker of Node's cluster.
-	LeaveTree    bool     // LeaveTree ends the worker's own process alone.
-	PM2          bool     // PM2 gives what PM2 gives without being asked: see habits.
-	Header       byte     // Header is the version of the PROXY protocol header that it is given before each connection; 0 = none.
-	Limits       Limits
-	AppID        uint64 // AppID tells the app from a deleted one of the same name; 0 in workers of older releases.
-	Files        Files
-	Project      ProjectUser `json:",omitzero"`
+	User         string   `json:"User"` // User and Group are names or numbers; empty for the node's own.
+	Group        string   `json:"Group"`
+	InstanceVar  string   `json:"InstanceVar"`  // InstanceVar names the variable with the slot.
+	IncrementVar string   `json:"IncrementVar"` // IncrementVar names a variable of Env that grows with the slot.
+	FilterEnv    []string `json:"FilterEnv"`    // names of the node's variables to leave out; a trailing "*" stands for the rest.
+	StopSignal   string   `json:"StopSignal"`   // such as "SIGINT"; empty for SIGTERM.
+	StopMessage  bool     `json:"StopMessage"`  // StopMessage sends Node's message "shutdown" instead.
+	// Fork runs a Node.js worker as a program of its own, and not as a worker of Node's cluster.
+	Fork      bool `json:"Fork"`
+	LeaveTree bool `json:"LeaveTree"` // LeaveTree ends the worker's own process alone.
+	PM2       bool `json:"PM2"`       // PM2 gives what PM2 gives without being asked: see habits.
+	// Header: the version of the PROXY protocol header that it is given before each connection; 0 = none.
+	Header  byte        `json:"Header"`
+	Limits  Limits      `json:"Limits"`
+	AppID   uint64      `json:"AppID"` // AppID tells the app from a deleted one of the same name; 0 in workers of older releases.
+	Files   Files       `json:"Files"`
+	Project ProjectUser `json:"Project,omitzero"`
 
 	Embedded Embedded `json:"-"` // Embedded serves in place of a process; nil = the command is started.
 }
@@ -116,37 +120,41 @@ type Limits = cgroup.Limits
 
 // Restart is when a worker is started again.
 type Restart struct {
-	Off           bool
-	StopExitCodes []int
-	MinUptime     time.Duration // MinUptime: a worker that lived less was a failed start.
-	Max           int           // Max is how many failed starts in a row end the trying.
-	Delay         time.Duration // Delay is a fixed wait; 0 = the growing one.
-	Backoff       time.Duration // Backoff is the first of the growing waits.
-	Settled       bool          // Settled: Delay or Backoff is the operator's own.
-	MaxMemory     uint64        // MaxMemory in bytes; a worker beyond it is replaced. 0 = none.
-	Cron          string        // Cron is when all workers are replaced in turn.
-	Watch         []string      // Watch are the paths whose change replaces the workers.
-	IgnoreWatch   []string
-	WatchDelay    time.Duration
-	Asleep        bool // Asleep: the worker is not started before the next time of Cron, never without one. A former one may run to its end.
-	Alone         bool // Alone: two workers of a slot cannot run at once; a replacement starts after the end of the old one.
+	Off           bool          `json:"Off"`
+	StopExitCodes []int         `json:"StopExitCodes"`
+	MinUptime     time.Duration `json:"MinUptime"` // a worker that lived less was a failed start.
+	Max           int           `json:"Max"`       // how many failed starts in a row end the trying.
+	Delay         time.Duration `json:"Delay"`     // a fixed wait; 0 = the growing one.
+	Backoff       time.Duration `json:"Backoff"`   // the first of the growing waits.
+	Settled       bool          `json:"Settled"`   // Delay or Backoff is the operator's own.
+	MaxMemory     uint64        `json:"MaxMemory"` // MaxMemory in bytes; a worker beyond it is replaced. 0 = none.
+	Cron          string        `json:"Cron"`      // when all workers are replaced in turn.
+	Watch         []string      `json:"Watch"`     // the paths whose change replaces the workers.
+	IgnoreWatch   []string      `json:"IgnoreWatch"`
+	WatchDelay    time.Duration `json:"WatchDelay"`
+	Timeout       time.Duration `json:"Timeout"`     // of a run; 0 = none
+	ReplacesRun   bool          `json:"ReplacesRun"` // Cron ends a job that still runs
+	// Asleep: the worker is not started before the next time of Cron, never without one. A former one may run to its end.
+	Asleep bool `json:"Asleep"`
+	// Alone: two workers of a slot cannot run at once; a replacement starts after the end of the old one.
+	Alone bool `json:"Alone"`
 }
 
 // Health is how a worker is told to be well.
 type Health struct {
-	Host     string // Host is the name that is asked for; empty for localhost.
-	Path     string // Path is asked for by HTTP; empty = not.
-	TCP      bool   // TCP checks by connecting, workers in modes port and socket.
-	GRPC     bool   // GRPC checks through grpc.health.v1.
-	GRPCName string // GRPCName is what that check asks about; empty = the whole server.
-	Header   []byte // Header is what such a worker expects before a request; nil = nothing.
-	Interval time.Duration
-	Timeout  time.Duration
-	Fall     int
-	Rise     int
-	Hang     time.Duration // Hang is how long a Node worker's event loop may be blocked; negative = for ever.
-	Strict   bool          // Strict: Hang is the operator's own, and holds for workers that never listened too.
-	Service  Service
+	Host     string        `json:"Host"`     // the name that is asked for; empty for localhost.
+	Path     string        `json:"Path"`     // asked for by HTTP; empty = not.
+	TCP      bool          `json:"TCP"`      // TCP checks by connecting, workers in modes port and socket.
+	GRPC     bool          `json:"GRPC"`     // GRPC checks through grpc.health.v1.
+	GRPCName string        `json:"GRPCName"` // what that check asks about; empty = the whole server.
+	Header   []byte        `json:"Header"`   // what such a worker expects before a request; nil = nothing.
+	Interval time.Duration `json:"Interval"`
+	Timeout  time.Duration `json:"Timeout"`
+	Fall     int           `json:"Fall"`
+	Rise     int           `json:"Rise"`
+	Hang     time.Duration `json:"Hang"`   // how long a Node worker's event loop may be blocked; negative = for ever.
+	Strict   bool          `json:"Strict"` // Hang is the operator's own, and holds for workers that never listened too.
+	Service  Service       `json:"Service"`
 }
 
 // AutoMode returns the mode for a command whose mode was left open: cluster for Node.js and what starts it, port for all else.
@@ -204,11 +212,12 @@ type Worker struct {
 // Exit is one end of a worker's process.
 type Exit struct {
 	Worker
-	AppID  uint64 // AppID is that of its Account.
-	Code   int    // Code is the exit code, -1 when a signal ended it.
-	Signal string // Signal is such as "SIGKILL", else empty.
-	Reason string // Reason is how it ended and why, in words.
-	Cause  ExitCause
+	AppID   uint64 // AppID is that of its Account.
+	Code    int    // Code is the exit code, -1 when a signal ended it.
+	Signal  string // Signal is such as "SIGKILL", else empty.
+	Reason  string // Reason is how it ended and why, in words.
+	Cause   ExitCause
+	Started time.Time
 }
 
 // ExitCause says who has ended a worker. The zero value means that it was told to end, for a reason of the operator's.
@@ -257,48 +266,49 @@ const (
 
 // Status is a snapshot of one slot.
 type Status struct {
-	App       string
-	Slot      int
-	PID       int // PID of the worker that serves, or of the one that starts; 0 = none
-	Worker    string
-	State     State
-	Mode      Mode
-	Release   uint64    // Release of the worker that serves, or of the one that starts.
-	Replacing uint64    // Replacing is the release of the successor that is being started; 0 = none.
-	Refused   uint64    // Refused is the last release whose worker did not become ready while an older one served on; 0 = none.
-	Failures  int       // Failures are the starts in a row of which nothing came, of Refused or, where nobody serves, of Release.
-	RetryAt   time.Time // RetryAt is from when on Refused may be tried again.
-	Restarts  int       // Restarts counts starts after an unexpected end, and replacements that were not asked for.
-	StartedAt time.Time
-	Busy      Busy
+	App       string    `json:"App"`
+	Slot      int       `json:"Slot"`
+	PID       int       `json:"PID"` // PID of the worker that serves, or of the one that starts; 0 = none
+	Worker    string    `json:"Worker"`
+	State     State     `json:"State"`
+	Mode      Mode      `json:"Mode"`
+	Release   uint64    `json:"Release"`   // Release of the worker that serves, or of the one that starts.
+	Replacing uint64    `json:"Replacing"` // the release of the successor that is being started; 0 = none.
+	Refused   uint64    `json:"Refused"`   // the last release whose worker did not become ready while an older one served on; 0 = none.
+	Failures  int       `json:"Failures"`  // the starts in a row of which nothing came, of Refused or, where nobody serves, of Release.
+	RetryAt   time.Time `json:"RetryAt"`   // from when on Refused may be tried again.
+	Restarts  int       `json:"Restarts"`  // Restarts counts starts after an unexpected end, and replacements that were not asked for.
+	StartedAt time.Time `json:"StartedAt"`
+	Busy      Busy      `json:"Busy"`
 	Trouble
 }
 
 // Busy is how busy the event loop of a slot's Node.js worker is, or why a worker is given no work.
 type Busy struct {
-	Share float64 // Share of the last second, about, that it worked; in [0,1].
-	Known bool    // Known is unset for a worker that does not tell, and before its first word.
+	Share float64 `json:"Share"` // Share of the last second, about, that it worked; in [0,1].
+	Known bool    `json:"Known"` // unset for a worker that does not tell, and before its first word.
 	// Standby is why the serves check keeps connections from the ready worker; empty if it does not.
-	Standby string
-	Ill     string            // Ill is why other workers get its connections though it runs; empty while it is well.
-	Doubt   string            // Doubt is why its serves check has no answer, if it serves all the same.
-	Cause   spec.StandbyCause // Cause is that of Standby or Doubt.
-	AllFail bool              // AllFail is set if it gets connections because no worker of the app passes its checks.
+	Standby string            `json:"Standby"`
+	Ill     string            `json:"Ill"`     // why other workers get its connections though it runs; empty while it is well.
+	Doubt   string            `json:"Doubt"`   // why its serves check has no answer, if it serves all the same.
+	Cause   spec.StandbyCause `json:"Cause"`   // that of Standby or Doubt.
+	AllFail bool              `json:"AllFail"` // set if it gets connections because no worker of the app passes its checks.
 }
 
 // Trouble is what went wrong in a slot.
 type Trouble struct {
-	Error    string   // Error is the last unexpected end, failed start or refused release, in words; empty once that is mended.
-	LastExit string   // LastExit is how the last process of the slot ended.
-	Tail     []string // Tail is the last output of the process that failed.
-	Done     bool     // Done: the worker ended by itself and is not to be started again (State is StateStopped).
-	Ran      bool     // Ran: the last worker that ended had done its work: it ended by itself, in order, and never was to serve.
-	Finished uint64   // Finished is the last release whose program had done its work when a newer release came; 0 = none.
-	Late     bool     // Late: the worker takes longer to come up than it should, and goes on (State is StateStarting).
-	Again    string   // Again says when a worker that ended by itself is started again; empty where it is not.
-	Unproven bool     // Unproven: the worker is ready, but has not stayed up as long as a new release must.
-	Asleep   bool     // Asleep: the program, or that of the release Replacing, waits for its first time by the clock here.
-	Spare    bool     // Spare: the slot is left empty, because the app can run with one worker only (see Uncaught).
+	Error    string   `json:"Error"`    // the last unexpected end, failed start or refused release, in words; empty once that is mended.
+	LastExit string   `json:"LastExit"` // how the last process of the slot ended.
+	Tail     []string `json:"Tail"`     // the last output of the process that failed.
+	Done     bool     `json:"Done"`     // the worker ended by itself and is not to be started again (State is StateStopped).
+	// Ran: the last worker that ended had done its work: it ended by itself, in order, and never was to serve.
+	Ran      bool   `json:"Ran"`
+	Finished uint64 `json:"Finished"` // the last release whose program had done its work when a newer release came; 0 = none.
+	Late     bool   `json:"Late"`     // the worker takes longer to come up than it should, and goes on (State is StateStarting).
+	Again    string `json:"Again"`    // Again says when a worker that ended by itself is started again; empty where it is not.
+	Unproven bool   `json:"Unproven"` // the worker is ready, but has not stayed up as long as a new release must.
+	Asleep   bool   `json:"Asleep"`   // the program, or that of the release Replacing, waits for its first time by the clock here.
+	Spare    bool   `json:"Spare"`    // the slot is left empty, because the app can run with one worker only (see Uncaught).
 }
 
 // Sockets returns duplicates of the sockets on which the worker listens at its private port; see procfs.Sockets.
@@ -308,4 +318,9 @@ func (w Worker) Sockets() ([]int, error) {
 		return nil, procfs.ErrNoSocket
 	}
 	return procfs.Sockets(w.PID, at.Port())
+}
+
+// Runs reports whether the slot has a worker, in a process of its own or embedded.
+func (s Status) Runs() bool {
+	return s.PID > 0 || s.State == StateReady || s.State == StateDraining
 }

@@ -22,13 +22,13 @@ const (
 
 // Service says how to find out whether a healthy worker accepts connections now. See serves/DESIGN.md.
 type Service struct {
-	URL     string // URL must return a 2xx status; $PORT in it is the worker's port.
-	Command string // Command is a shell command that must exit with 0.
-	Connect string // Connect is the address of an external program; the worker's process is only a placeholder.
+	URL     string `json:"URL"`     // URL must return a 2xx status; $PORT in it is the worker's port.
+	Command string `json:"Command"` // a shell command that must exit with 0.
+	Connect string `json:"Connect"` // the address of an external program; the worker's process is only a placeholder.
 	// Database is the name of a built-in check, followed by its arguments.
-	Database string
+	Database string `json:"Database"`
 	// OnePrimary lets the instance of at most one server serve.
-	OnePrimary bool
+	OnePrimary bool `json:"OnePrimary"`
 }
 
 // ServiceHooks connect the serves check to the data path. Each may be nil.
@@ -107,7 +107,7 @@ func (c *Checks) pending() string {
 
 // standbyWatch applies the results of a worker's serves check to the routing and to its slot.
 type standbyWatch struct {
-	p    *process
+	p    *workerProcess
 	slot *slot
 }
 
@@ -149,7 +149,7 @@ func (w standbyWatch) run(dead <-chan struct{}) {
 	running.Wait()
 	// The external program outlives its placeholder. After a hand-over the placeholder is still there.
 	missEnd := p.spec.Health.Service.Connect != "" || checks.Serves.IsPaused()
-	if missEnd && p.life.over.Load() && checks.Serves.Reset() {
+	if missEnd && isClosed(p.exited) && checks.Serves.Reset() {
 		o.OnReset()
 	}
 }
@@ -169,7 +169,7 @@ func (w standbyWatch) keep(state serves.State) {
 		serving = &serves.State{Epoch: state.Epoch}
 	}
 	if kept := w.p.record().Serving; (kept == nil) != (serving == nil) || kept != nil && *kept != *serving {
-		w.p.note(func(r *record) { r.Serving = serving })
+		w.p.note(func(r *workerRecord) { r.Serving = serving })
 	}
 }
 
@@ -232,7 +232,7 @@ func (w standbyWatch) untilStopped(database *serves.Database) serves.Check {
 // getenv returns a function that looks up the worker's variables.
 func (w standbyWatch) getenv() func(string) string {
 	p, values := w.p, make(map[string]string)
-	for _, entry := range p.sup.o.environ(os.Environ(), &process{Worker: p.Worker, spec: p.spec, birth: birth{run: p.run}}) {
+	for _, entry := range p.sup.o.environ(os.Environ(), &workerProcess{Worker: p.Worker, spec: p.spec, run: p.run}) {
 		name, value, _ := strings.Cut(entry, "=")
 		values[name] = value
 	}
@@ -251,7 +251,7 @@ func (w standbyWatch) command() serves.Check {
 			return w.command()(ctx)
 		}
 	}
-	like := &process{Worker: p.Worker, spec: p.spec, birth: birth{run: p.run, account: user}}
+	like := &workerProcess{Worker: p.Worker, spec: p.spec, run: p.run, account: user}
 	run := tool.Evaluation{Dir: p.spec.Dir, Env: p.sup.o.environ(os.Environ(), like), Time: p.spec.Health.Timeout}
 	if user != nil {
 		run.User = &syscall.Credential{Uid: user.UID, Gid: user.GID, Groups: user.Groups}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestFailoversAreAnnouncedKeptAndRouted(t *testing.T) {
-	s := newStillLife(t)
+	s := newIdleSupervisor(t)
 	p := s.add("a")
 	w := standbyWatch{p, p.slot}
 	var told []string
@@ -24,12 +24,12 @@ func TestFailoversAreAnnouncedKeptAndRouted(t *testing.T) {
 		s.want("kept state", p.record().Serving, kept)
 	}
 	report(serves.State{Epoch: 1}, &serves.State{Epoch: 1})
-	p.notes.record.Ready = true
+	p.record().Ready = true
 	report(serves.State{Epoch: 2}, &serves.State{Epoch: 2})
 	report(serves.State{Standby: "replica"}, nil)
 	report(serves.State{Standby: "down"}, nil)
 	report(serves.State{Epoch: 3}, &serves.State{Epoch: 3})
-	p.notes.record.Retiring = true
+	p.record().Retiring = true
 	report(serves.State{Standby: "stops"}, nil)
 	s.want("announced", told, "[a0:replica a0:]")
 	s.want("router", s.r.said(), "[route a0 unroute a0 route a0 unroute a0]")
@@ -47,7 +47,7 @@ func TestOptionsOfTheServesCheck(t *testing.T) {
 		{Service{Database: "redis-primary"}, false, "[false true false false true]"},
 		{Service{Connect: "c"}, false, "[true false false false false]"},
 	} {
-		s := newStillLife(t)
+		s := newIdleSupervisor(t)
 		p, arbiter, reset := s.add("a"), false, ""
 		p.spec.Health = Health{Interval: time.Second, Timeout: 7 * time.Second, Fall: 4, Rise: 9, Service: c.service}
 		p.spec.Datagrams, p.spec.Command = c.datagrams, []string{"true"}
@@ -56,7 +56,7 @@ func TestOptionsOfTheServesCheck(t *testing.T) {
 			Arbiter: func(Worker) serves.Arbiter { arbiter = true; return nil }}
 		o := standbyWatch{p, p.slot}.options()
 		before := o.Isolated != nil && o.Isolated()
-		p.notes.record.Asked = true
+		p.record().Asked = true
 		s.want("options", []bool{o.Check != nil, o.Confirm != nil, arbiter, before, o.Isolated != nil && o.Isolated()}, c.want)
 		o.OnReset()
 		s.want("timeout, fall, other serves, reset", []any{o.Timeout, o.Fall, o.OtherServes(), reset}, "[7s 4 false a0]")
@@ -71,7 +71,7 @@ func TestChecksAskWhatTheSpecSays(t *testing.T) {
 		w.WriteHeader(map[string]int{"/302": 302, "/400": 400, "/": 200}[r.URL.Path])
 	}))
 	defer server.Close()
-	s := newStillLife(t)
+	s := newIdleSupervisor(t)
 	p := s.add("a")
 	p.Addr = server.Listener.Addr().String()
 	p.spec.Port = int(netip.MustParseAddrPort(p.Addr).Port())
@@ -83,13 +83,13 @@ func TestChecksAskWhatTheSpecSays(t *testing.T) {
 		s.want("serves check", <-asked, p.Addr+"/")
 	}
 	p.spec.Health = Health{Path: "/302", Timeout: limit}
-	if err := p.check(); err != nil {
+	if err := (healthCheck{p}).check(); err != nil {
 		t.Fatalf("a redirect failed the check: %v", err)
 	}
 	s.want("health check", <-asked, "localhost/302")
 	p.spec.Health = Health{Host: "example.test", Path: "/400", Timeout: limit}
-	s.want("error", p.check(), "GET /400 is answered with 400 Bad Request")
+	s.want("error", (healthCheck{p}).check(), "GET /400 is answered with 400 Bad Request")
 	s.want("health check", <-asked, "example.test/400")
 	p.spec.Health.TCP = true
-	s.want("TCP check and its port afterwards", []any{p.check(), p.Checks.Port.Load()}, "[<nil> 0]")
+	s.want("TCP check and its port afterwards", []any{(healthCheck{p}).check(), p.Checks.Port.Load()}, "[<nil> 0]")
 }

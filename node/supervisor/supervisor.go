@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/node/supervisor/process"
+
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 
@@ -55,6 +57,8 @@ type Hooks struct {
 	OnExit     func(Exit) // OnExit is told of every end of a worker's process; it must not block. It may be nil.
 	Files      FileKeeper // Files may be nil.
 
+	// OnSkip is told when the time of a job has come while its last run goes on; it must not block. It may be nil.
+	OnSkip func(w Worker, started time.Time)
 	OnRank func(Worker)        // OnRank is told when Worker.IsLastResort has changed. It may be nil.
 	Others func(Worker) Others // Others tells about the other workers of the same app, on all servers. It may be nil.
 }
@@ -95,9 +99,11 @@ type Supervisor struct {
 	wg    sync.WaitGroup
 	ends
 	changed chan struct{}
-	minder  *minder
+	monitor *monitor
 	groups  *cgroup.Groups
-	starved *starvation
+	oom     *process.OOMCounter
+	launch  launcher
+	records recordStore
 	experience
 	starts atomic.Int64 // processes ever started; numbers them
 
@@ -108,9 +114,9 @@ type Supervisor struct {
 
 // experience is what earlier workers of the apps have shown.
 type experience struct {
-	uncaught uncaughtApps
-	rises    rises
-	holders  holders
+	uncaught   uncaughtApps
+	startTimes startTimes
+	holders    holders
 }
 
 // ends are the ways in which a supervisor ends.
@@ -121,26 +127,22 @@ type ends struct {
 	drained chan struct{} // closed when connections are not waited for any more
 }
 
-func (e *ends) isStopping() bool {
-	select {
-	case <-e.ending:
-		return true
-	default:
-		return false
-	}
-}
+func (e *ends) isStopping() bool { return isClosed(e.ending) }
 
 // New returns a Supervisor with no workers. It needs Close, or HandOver.
-func New(o Options) *Supervisor {
+func New(o Options) *Supervisor { return newSupervisor(o, launchProcess, o.Keeper) }
+
+func newSupervisor(o Options, launch launcher, records recordStore) *Supervisor {
 	s := &Supervisor{o: o, log: o.Logger.Named("supervisor"), meter: meter{o.Metrics},
 		book:    output.Open(output.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
 		ends:    ends{hurry: make(chan struct{}), frozen: make(chan struct{}), ending: make(chan struct{}), drained: make(chan struct{})},
-		changed: make(chan struct{}, 1), slots: make(map[string]map[int]*slot), starved: newStarvation()}
+		changed: make(chan struct{}, 1), slots: make(map[string]map[int]*slot), oom: process.NewOOMCounter(), launch: launch,
+		records: records}
 	if o.Cgroups {
 		s.groups = cgroup.Open("/proc/self/mounts", "/proc/self/cgroup", os.Getppid())
 	}
-	s.minder = newMinder(s)
-	s.wg.Go(s.minder.run)
+	s.monitor = newMonitor(s)
+	s.wg.Go(s.monitor.run)
 	return s
 }
 
@@ -158,12 +160,7 @@ func (s *Supervisor) runDir() string { return filepath.Join(s.o.Dir, "run") }
 // Changed is poked after every change of a slot's status; several changes may become one poke. It has one reader.
 func (s *Supervisor) Changed() <-chan struct{} { return s.changed }
 
-func (s *Supervisor) poke() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
+func (s *Supervisor) poke() { wake(s.changed) }
 
 // Start has a worker run in the app's slot: started if the slot is empty, replaced in the given order if it is not. It returns at
 // once; Status tells how it goes. It does nothing where the slot runs or awaits that release already, while the slot is being
@@ -202,7 +199,7 @@ func (s *Supervisor) Stop(app string, index int) {
 
 // remove forgets a slot that has ended.
 func (s *Supervisor) remove(sl *slot) {
-	s.minder.slots.remove(sl)
+	s.monitor.slots.remove(sl)
 	s.mu.Lock()
 	if s.slots[sl.app][sl.index] == sl {
 		delete(s.slots[sl.app], sl.index)
@@ -279,7 +276,7 @@ func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 	for _, sl := range slots {
 		sl.tell(stopCommand{})
 		for p := range sl.alive.Range {
-			longest = max(longest, p.(*process).spec.Times.Kill)
+			longest = max(longest, p.(*workerProcess).spec.Times.Kill)
 		}
 	}
 	limit := time.NewTimer(DrainLimit + longest + killGrace)
@@ -312,7 +309,7 @@ func (s *Supervisor) Close(ctx context.Context) {
 	}
 	defer context.AfterFunc(ctx, hurry)()
 	ended := s.StopApps(func(string) bool { return true })
-	hurry() // it ends the minder
+	hurry() // it ends the monitor
 	if ended {
 		s.wg.Wait()
 	}
@@ -325,7 +322,7 @@ func (s *Supervisor) Halt(app string) {
 	for _, sl := range s.slotsOf(app) {
 		sl.tell(stopCommand{halt: !stopping})
 		for p := range sl.alive.Range {
-			p.(*process).cutOffClients()
+			p.(*workerProcess).cutOffClients()
 		}
 	}
 }
@@ -357,7 +354,7 @@ func (s *Supervisor) Releases(app string) (out []uint64) {
 			out = append(out, st.Replacing)
 		}
 		for p := range sl.alive.Range {
-			out = append(out, p.(*process).Release)
+			out = append(out, p.(*workerProcess).Release)
 		}
 	}
 	return out
@@ -378,7 +375,7 @@ func (s *Supervisor) AppIDs(app string) map[int]uint64 {
 type processSet struct{ sync.Map }
 
 // track keeps a process in the set until the returned function is called.
-func (s *processSet) track(p *process) (ended func()) {
+func (s *processSet) track(p *workerProcess) (ended func()) {
 	s.Store(p, nil)
 	return func() { s.Delete(p) }
 }

@@ -12,6 +12,7 @@ import (
 )
 
 func TestStartReadyStop(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.hold = make(chan struct{})
 	b.start(b.spec(1, "polite ready wait"), StartFirst)
@@ -41,6 +42,7 @@ func TestStartReadyStop(t *testing.T) {
 }
 
 func TestDrainDeadlineThenKillDeadline(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.hold = make(chan struct{}) // never closed
 	s := b.spec(1, "stubborn ready wait")
@@ -58,6 +60,7 @@ func TestDrainDeadlineThenKillDeadline(t *testing.T) {
 }
 
 func TestHurryCutsTheDrain(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.hold = make(chan struct{})
 	b.start(b.spec(1, "stubborn ready wait"), StartFirst)
@@ -75,6 +78,7 @@ func TestHurryCutsTheDrain(t *testing.T) {
 }
 
 func TestCrashBacksOffAndRestarts(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "crash"), StartFirst)
 	st := b.until("third start", func(s Status) bool { return s.Restarts >= 2 && s.State == StateBackoff })
@@ -89,6 +93,7 @@ func TestCrashBacksOffAndRestarts(t *testing.T) {
 }
 
 func TestCrashOfAReadyWorker(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "ready wait"), StartFirst)
 	st := b.ready(1)
@@ -106,6 +111,7 @@ func TestCrashOfAReadyWorker(t *testing.T) {
 }
 
 func TestStartFirst(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "polite ready wait"), StartFirst)
 	b.ready(1)
@@ -119,6 +125,7 @@ func TestStartFirst(t *testing.T) {
 }
 
 func TestStopFirst(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "polite ready wait"), StartFirst)
 	b.ready(1)
@@ -136,6 +143,7 @@ func TestStopFirst(t *testing.T) {
 }
 
 func TestRefusedReleaseKeepsTheOldWorker(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "polite ready wait"), StartFirst)
 	old := b.ready(1)
@@ -165,6 +173,7 @@ func TestRefusedReleaseKeepsTheOldWorker(t *testing.T) {
 
 // The old worker dies while its successor starts, which fails: the release that is known to work comes back.
 func TestOldWorkerDiesDuringAReplacement(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "ready wait"), StartFirst)
 	old := b.ready(1)
@@ -186,6 +195,7 @@ func TestOldWorkerDiesDuringAReplacement(t *testing.T) {
 }
 
 func TestNewReleaseWhileAWorkerStarts(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.spec(1, "wait"), StartFirst)
 	b.until("start", func(s Status) bool { return s.PID > 0 })
@@ -202,6 +212,7 @@ func TestNewReleaseWhileAWorkerStarts(t *testing.T) {
 }
 
 func TestPortWorker(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec(1, "listen wait")
 	s.WaitReady, s.Serves = false, true
@@ -223,6 +234,7 @@ func TestPortWorker(t *testing.T) {
 }
 
 func TestStartErrors(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	for i, c := range []struct {
 		change func(*Spec)
@@ -245,6 +257,7 @@ func TestStartErrors(t *testing.T) {
 
 // Nothing is left of a slot: no descriptor of ours, whether its starts work or fail.
 func TestDescriptorsAreGivenBack(t *testing.T) {
+	t.Parallel()
 	skipIfShort(t)
 	b := newBench(t)
 	count := func() int {

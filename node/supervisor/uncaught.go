@@ -19,11 +19,11 @@ import (
 
 // Uncaught is an app whose workers bind their ports by themselves.
 type Uncaught struct {
-	Addrs []string // Addrs are where a worker was seen listening, "host:port" or ":port"; none if it only met our own listener there.
-	Taken []string // Taken are the node's own listeners that a worker has named as taken.
-	Seen  bool     // Seen: no worker has met another one yet, and nothing was done.
-	Alone bool     // Alone: its workers ignore PORT, so that one can run.
-	Slot  int      // Slot is that one's.
+	Addrs []string `json:"Addrs"` // where a worker was seen listening, "host:port" or ":port"; none if it only met our own listener there.
+	Taken []string `json:"Taken"` // the node's own listeners that a worker has named as taken.
+	Seen  bool     `json:"Seen"`  // no worker has met another one yet, and nothing was done.
+	Alone bool     `json:"Alone"` // its workers ignore PORT, so that one can run.
+	Slot  int      `json:"Slot"`  // that one's.
 }
 
 // Wanted returns the addresses that the app's workers bind by themselves, or have tried to bind.
@@ -36,10 +36,12 @@ func (u Uncaught) Wanted() []string {
 
 // Guess is what is supposed, or not known, of a Node worker's ports.
 type Guess struct {
-	Datagrams bool      // Datagrams is set in mode port where only datagrams reach the worker: it need not listen for connections.
-	Undecided bool      // Undecided is set in mode cluster while nobody knows whether the worker listens: living for Quiet is ready enough.
-	Clients   []string  // Clients are the app's client addresses, given and learned, in mode cluster: they are open here.
-	Uncaught  *Uncaught // Uncaught is set by the supervisor where it starts the worker in mode port though mode cluster is asked for.
+	Datagrams bool `json:"Datagrams"` // set in mode port where only datagrams reach the worker: it need not listen for connections.
+	// Undecided: set in mode cluster while nobody knows whether the worker listens: living for Quiet is ready enough.
+	Undecided bool     `json:"Undecided"`
+	Clients   []string `json:"Clients"` // the app's client addresses, given and learned, in mode cluster: they are open here.
+	// Uncaught: set by the supervisor where it starts the worker in mode port though mode cluster is asked for.
+	Uncaught *Uncaught `json:"Uncaught"`
 }
 
 // uncaughtApps are the uncaught apps of this node.
@@ -109,9 +111,9 @@ func (s *Supervisor) alone(spec Spec) (Uncaught, bool) {
 
 // collided takes in that a worker ended because a port that it binds by itself is taken. It reports whether the slot is to begin again at
 // once, in another way.
-func (s *slot) collided(p *process) bool {
+func (s *slot) collided(p *workerProcess) bool {
 	said := inUse(p.tail())
-	if p.retired != nil || p.end.code() == 0 || len(said) == 0 || p.asked.Load() {
+	if p.retired != nil || p.exit.Code() == 0 || len(said) == 0 || p.startup.askedForPort.Load() {
 		return false
 	}
 	u, known := s.sup.uncaught.get(s.app)
@@ -169,7 +171,7 @@ func slotOf(run, app string) (int, bool) {
 const maxOwn = 16
 
 // ownAddrs are the client addresses on which the processes of a run listen by themselves.
-func (p *process) ownAddrs() []string {
+func (p *workerProcess) ownAddrs() []string {
 	return p.sup.addrsOf(procfs.ListRun(p.run))
 }
 
@@ -196,9 +198,9 @@ func clientAddr(a netip.AddrPort) string {
 }
 
 // see takes in that a worker which has not asked for a port listens by itself, where others can reach it.
-func (p *process) see() {
+func (p *workerProcess) see() {
 	u, known := p.sup.uncaught.get(p.App)
-	if known && !u.Seen || p.asked.Load() {
+	if known && !u.Seen || p.startup.askedForPort.Load() {
 		return
 	}
 	addrs := slices.DeleteFunc(p.ownAddrs(), func(a string) bool {
@@ -215,8 +217,8 @@ func (p *process) see() {
 }
 
 // caught takes in that the worker asks for a port as it should. One that was slow to do so may have been seen otherwise before.
-func (p *process) caught() {
-	if u, ok := p.sup.uncaught.get(p.App); !p.asked.Swap(true) && ok && u.Seen {
+func (p *workerProcess) caught() {
+	if u, ok := p.sup.uncaught.get(p.App); !p.startup.askedForPort.Swap(true) && ok && u.Seen {
 		p.sup.uncaught.forget(p.App)
 	}
 }

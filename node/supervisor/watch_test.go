@@ -24,6 +24,7 @@ func isKilled(pid int) bool {
 
 // Nothing of a worker outlives it, also what left its process group.
 func TestTheWholeFamilyEnds(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -44,6 +45,7 @@ func TestTheWholeFamilyEnds(t *testing.T) {
 
 // A wrapper that ends at the signal must not take its program's time from it.
 func TestOrderlyEndOfAGroup(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -57,6 +59,7 @@ func TestOrderlyEndOfAGroup(t *testing.T) {
 }
 
 func TestStubbornGroupIsKilled(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -74,6 +77,7 @@ func TestStubbornGroupIsKilled(t *testing.T) {
 
 // A process that nothing can find any more must not keep the slot waiting for the end of its output.
 func TestStrangerHoldsTheOutput(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	f := b.follow()
 	defer f.Close()
@@ -98,6 +102,7 @@ func TestStrangerHoldsTheOutput(t *testing.T) {
 }
 
 func TestKillOrphans(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	run := func(mark string) *exec.Cmd {
 		c := exec.Command("sleep", "60")
@@ -135,11 +140,12 @@ func TestKillOrphans(t *testing.T) {
 // Readiness that is reported after the end must not bring a dead worker into the routing.
 func TestPlaceIsLeftForGood(t *testing.T) {
 	r := &router{poke: make(chan struct{}, 1), ws: make(map[string]Worker)}
-	p := &process{Worker: Worker{ID: "w"}, place: place{router: r}}
+	p := &workerProcess{Worker: Worker{ID: "w"}, place: place{router: r}}
+	p.stored.Store(&workerRecord{})
 	if p.unroute() || p.route() {
 		t.Error("it was never in the routing, and is not to enter after its end")
 	}
-	q := &process{Worker: Worker{ID: "w"}, place: place{router: r}}
+	q := &workerProcess{Worker: Worker{ID: "w"}, place: place{router: r}}
 	if !q.route() || !q.route() || !q.unroute() || q.unroute() || q.route() {
 		t.Error("in once, out once")
 	}

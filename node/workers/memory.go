@@ -3,6 +3,8 @@ package workers
 import (
 	"slices"
 
+	"meshnode/node/supervisor/process"
+
 	"meshnode/node/host/cgroup"
 	"meshnode/node/reconcile"
 	"meshnode/node/supervisor"
@@ -23,7 +25,7 @@ func (b *memoryBudget) limit(w reconcile.Want, slots []supervisor.Status) int {
 	if !b.measured {
 		b.measured, b.free = true, cgroup.FreeMemory("/")/4*3 // the rest is for requests
 	}
-	return b.take(w.Wave, supervisor.TreeMemory(slots[i].PID))
+	return b.take(w.Wave, process.TreeMemory(slots[i].PID))
 }
 
 // take reserves memory for up to so many workers of a size, and returns their number. One is always allowed.

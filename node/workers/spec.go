@@ -78,6 +78,7 @@ func accountOf(p spec.Process) supervisor.Account {
 
 func restartOf(r spec.Restart) supervisor.Restart {
 	return supervisor.Restart{Off: r.Off, StopExitCodes: r.StopExitCodes, MinUptime: spec.Seconds(r.MinUptime), Max: r.Max, Delay: spec.Seconds(r.Delay),
+		Timeout: spec.Seconds(r.Timeout), ReplacesRun: r.ReplacesRun,
 		Backoff: spec.Seconds(r.Backoff), MaxMemory: r.MaxMemory, Cron: r.Cron, Watch: r.Watch, IgnoreWatch: r.IgnoreWatch, WatchDelay: spec.Seconds(r.WatchDelay)}
 }
 

@@ -29,6 +29,8 @@ func unknownKey(key string) func(*spec.App) string {
 func Features() []Feature {
 	return []Feature{
 		{Version: 13, UsedBy: func(a *spec.App) bool { return a.Process.ManagesCluster }, Refusal: unknownKey("manages_cluster")},
+		{Version: 13, UsedBy: func(a *spec.App) bool { return a.Restart.Timeout > 0 }, Refusal: unknownKey("timeout")},
+		{Version: 13, UsedBy: func(a *spec.App) bool { return a.Restart.ReplacesRun }, Refusal: unknownKey("overlap")},
 		{Version: 12, UsedBy: func(a *spec.App) bool { return a.Balance.NoRetry }, Refusal: unknownKey("balance.retry")},
 		{Version: 11, UsedBy: func(a *spec.App) bool { return !a.Web.Assets.IsZero() }, Refusal: unknownKey("assets and keep_assets")},
 		{Version: 10, UsedBy: func(a *spec.App) bool { return a.Service.OnePrimary || a.Service.IsBuiltIn() },

@@ -59,6 +59,10 @@ type Restart struct {
 	MaxMemory uint64 `json:"max_memory_bytes,omitempty"`
 	// Cron is when all workers are replaced, one after the other: five fields, or six with seconds first, or @daily and the like.
 	Cron string `json:"cron,omitempty"`
+	// ReplacesRun is true if a job's next time ends a run that still lasts, and false if that time is skipped.
+	ReplacesRun bool `json:"replaces_run,omitempty"`
+	// Timeout is how long a run of a job or a step may take, in seconds; 0 for no limit.
+	Timeout float64 `json:"timeout_seconds,omitempty"`
 	// Watch holds the files and folders whose change replaces the workers, absolute; IgnoreWatch the patterns that do not.
 	Watch       []string `json:"watch,omitempty"`
 	IgnoreWatch []string `json:"ignore_watch,omitempty"`
@@ -140,6 +144,7 @@ func (c Care) validate() error {
 		validateRange("restart.delay_seconds", r.Delay, MaxTimeout),
 		validateRange("restart.backoff_seconds", r.Backoff, MaxTimeout),
 		validateRange("restart.watch_delay_seconds", r.WatchDelay, MaxTimeout),
+		validateRange("restart.timeout_seconds", r.Timeout, 30*MaxTimeout),
 		validateRange("restart.max", float64(r.Max), 1<<30),
 		validateList("restart.watch", r.Watch),
 		validateList("restart.ignore_watch", r.IgnoreWatch),
@@ -154,6 +159,9 @@ func (c Care) validate() error {
 		matches("logs.out", l.Out, filepath.IsAbs, "is not an absolute path"),
 		matches("logs.err", l.Err, filepath.IsAbs, "is not an absolute path"),
 		matches("logs.both", l.Both, filepath.IsAbs, "is not an absolute path"),
+	}
+	if r.Timeout > 0 && !r.Off {
+		problems = append(problems, errors.New("timeout: it limits the run of a job or a step; add autorestart: false, or leave it out"))
 	}
 	if h.Hang > MaxTimeout {
 		problems = append(problems, validateRange("health.hang_seconds", h.Hang, MaxTimeout))

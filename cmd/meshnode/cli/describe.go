@@ -100,7 +100,7 @@ func descriptionText(d api.Description) string {
 		b.WriteString("\n" + t.String())
 	}
 	b.WriteString(foldersTable(d) + clientsTable(d) + trafficText(d.Status))
-	if len(d.Exits) > 0 {
+	if b.WriteString(formatJob(d)); len(d.Exits) > 0 && (d.Job == nil || len(d.Job.Runs) == 0) {
 		t := layout.NewTable("ENDED AT", "NODE", ">WORKER", ">RELEASE", "HOW", "WHY")
 		for _, e := range d.Exits {
 			t.Row(e.Time.UTC().Format(time.DateTime+" UTC"), e.Node, e.Worker, fmt.Sprint(e.Release), exitText(e), e.Reason)
@@ -108,6 +108,32 @@ func descriptionText(d api.Description) string {
 		b.WriteString("\n" + t.String())
 	}
 	return b.String() + warningsText(d.Warnings, 0)
+}
+
+func formatJob(d api.Description) string {
+	if d.Job == nil {
+		return ""
+	}
+	orNone := func(t time.Time) string {
+		if t.IsZero() {
+			return "none"
+		}
+		return utcTime(t)
+	}
+	text := fmt.Sprintf("\nlast success: %s\nnext run:     %s\n", orNone(d.Job.LastSuccess), orNone(d.Job.Next))
+	if len(d.Job.Runs) == 0 {
+		return text
+	}
+	table, command := layout.NewTable("RUN AT", ">TOOK", "NODE", ">RELEASE", "OUTCOME", "WHY"), ""
+	for _, r := range d.Job.Runs {
+		table.Row(utcTime(r.Start), r.End.Sub(r.Start).Round(100*time.Millisecond).String(), r.Node, fmt.Sprint(r.Release), r.Outcome,
+			r.Reason)
+		if command == "" && r.Outcome != api.RunSkipped {
+			command = fmt.Sprintf("the output of the last run: meshnode logs %s -node %s -since %s -until %s\n", api.Word(d.App.Name),
+				api.Word(r.Node), r.Start.Format(time.RFC3339), r.End.Add(time.Second).Format(time.RFC3339))
+		}
+	}
+	return text + "\n" + table.String() + command
 }
 
 // foldersTable shows where the files of a deployed app are on each server.

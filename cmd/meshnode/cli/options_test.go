@@ -46,6 +46,7 @@ const optionLines = `
 -source-map-support|-source-map-support -node-args --x|-source-map-support=false|-source-map-support -interpreter prog|-source-map-support binary
 -stop-exit-codes 0,42|-stop-exit-codes ,7|-stop-exit-codes -1|-stop-exit-codes x
 -max-restarts 3|-max-restarts 0|-max-restarts 1.0
+-no-autorestart -timeout 30m|-timeout 30m|-timeout 3600|-overlap replace|-overlap queue
 -min-uptime 5000|-min-uptime 0|-restart-delay 100|-restart-delay 0|-restart-delay x
 -exp-backoff-restart-delay 200ms|-exp-backoff-restart-delay x
 -health /ok|-health tcp|-health ok

@@ -27,8 +27,9 @@ type Snapshot struct {
 	Capacity string             `json:"capacity,omitempty"` // that of Status, in words
 	History  []api.Point        `json:"history"`
 	Events   []api.Event        `json:"events"`
-	Workers  []api.WorkerStatus `json:"workers,omitempty"` // these three for one app
+	Workers  []api.WorkerStatus `json:"workers,omitempty"` // these four for one app
 	Logs     []api.LogLine      `json:"logs,omitempty"`
+	Job      *api.JobStatus     `json:"job,omitempty"`
 	Releases []api.Release      `json:"releases,omitempty"`
 	Routes   []api.SiteRoute    `json:"routes,omitempty"` // of that app, or else of the site that matters most now
 	// FailureLogs are what a worker has printed during the failure that the page has asked for.
@@ -47,6 +48,7 @@ type Source struct {
 	workers cached[string, []api.WorkerStatus]
 	logs    cached[string, []api.LogLine]
 	routes  cached[string, []api.SiteRoute]
+	app     cached[string, api.Description]
 	failure cached[string, []api.LogLine]
 }
 
@@ -107,6 +109,11 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 		out.Logs, err = s.logs.get(q.App, maxAge, func() ([]api.LogLine, error) { return s.readLogs(ctx, q.App) })
 		note(err)
 		out.Releases, _ = api.Ask(ctx, s.Client, api.OpReleases, api.None{}, q.App) // the parts above report a failure
+		d, _ := s.app.get(q.App, 2*maxAge, func() (api.Description,
+			error) {
+			return api.Ask(ctx, s.Client, api.OpDescribe, api.None{}, q.App)
+		})
+		out.Job = d.Job
 	}
 	if app := cmp.Or(q.App, chooseSite(status)); app != "" {
 		routes, _ := s.routes.get(app, max(Refresh, perServer(600*time.Millisecond)), func() ([]api.SiteRoute, error) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/e2e/lab/nameserver"
+
 	"golang.org/x/net/dns/dnsmessage"
 
 	"meshnode/e2e/fixture"
@@ -49,7 +51,7 @@ func TestCloudTXT(t *testing.T) {
 	eachCloud(t, cloudAPIs(), func(c *cloud) {
 		const name = "_acme-challenge.example.com"
 		c.Host(1).NameServer(c.ClientIP())
-		lab.ServeNames(c.T, c.Lab, c.ClientIP(), answerAliases)
+		nameserver.Start(c.T, c.Lab, c.ClientIP(), answerAliases)
 		txt := func(verb, value string) ([]byte, error) { return c.txt(verb, name, value) }
 		for _, step := range [][3]string{{"add", "-a", "-a"}, {"add", "b", "-a b"}, {"add", "b", "-a b"},
 			{"remove", "-a", "b"}, {"remove", "-a", "b"}, {"remove", "b", ""}} {
@@ -73,7 +75,7 @@ func TestCloudTXT(t *testing.T) {
 func TestCloudTXTFollowsCNAME(t *testing.T) {
 	eachCloud(t, cloudAPIs(), func(c *cloud) {
 		c.Host(1).NameServer(c.ClientIP())
-		lab.ServeNames(c.T, c.Lab, c.ClientIP(), answerAliases)
+		nameserver.Start(c.T, c.Lab, c.ClientIP(), answerAliases)
 		c.mock.with(func() { c.mock.records = []cloudRecord{{-1, "other.example.com", "TXT", `"v"`}} })
 		for name, target := range map[string]string{"_acme-challenge.shop.test": "shop.acme.example.com",
 			"_acme-challenge.wild.example.com": "_acme-challenge.wild.example.com"} {

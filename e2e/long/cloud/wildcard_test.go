@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/e2e/lab/nameserver"
+
 	"golang.org/x/net/dns/dnsmessage"
 
 	"meshnode/e2e/fixture"
@@ -60,8 +62,8 @@ func startZone(t *testing.T, l *lab.Lab) zone {
 	if err := l.Inside(exec.Command("ip", "addr", "add", l.SpareIP(1)+"/24", "dev", "br0").Run); err != nil {
 		t.Fatal(err)
 	}
-	l.ServeNames(l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
-	l.ServeNames(l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
+	nameserver.Start(t, l, l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
+	nameserver.Start(t, l, l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
 	return z
 }
 

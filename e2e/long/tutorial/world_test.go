@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/e2e/lab/nameserver"
+
 	"golang.org/x/net/dns/dnsmessage"
 
 	"meshnode/e2e/fixture"
@@ -63,7 +65,7 @@ func newWorld(t *testing.T, disk string) *world {
 	fixture.RunShell(t, ".", "sh testdata/debian.sh "+filepath.Join(bin, emptyDisk)+" "+w.disk)
 	laptop := l.AddHost()
 	l.AddPublicNetwork()
-	l.ServeNames(l.ClientIP(), w.answerDNS)
+	nameserver.Start(t, l, l.ClientIP(), w.answerDNS)
 	laptop.NameServer(l.ClientIP())
 	w.ca.NameServer(l.ClientIP())
 	fixture.RunShell(t, w.dir, "ssh-keygen -q -t ed25519 -N '' -f id; mkdir unused; cd unused; npm init -y; npm install --cache ../npm pg")

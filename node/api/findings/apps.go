@@ -6,6 +6,10 @@ import "meshnode/store/spec"
 var (
 	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
 		"see: meshnode logs {app}; mend it, then: meshnode reload {app}"}
+	JobSkipped = Kind{"job_skipped", warning, "{app} has skipped its run of {time} on {nodes}: {why}",
+		"see: meshnode describe {app}; give it a timeout, a longer interval, or overlap: replace"}
+	JobMissed = Kind{"job_missed", warning, "{app} was due at {time}, and has not run",
+		"see: meshnode describe {app}; to run it now: meshnode reload {app}"}
 	CrashLoop = Kind{"crash_loop", warning,
 		"{app}: workers failed {times} times within {minutes} minutes, on {nodes}, and were started again; the last {why}",
 		"see: meshnode logs {app}"}

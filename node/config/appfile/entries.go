@@ -120,6 +120,9 @@ func (d *draft) unknown(e entry, known []Option) {
 func mistyped(word string, known []Option) string {
 	best, least := "", 1+len(word)/9+1
 	for _, o := range known {
+		if o.Flags == "timeout" || o.Flags == "overlap" {
+			continue // timeouts and overlay are other things
+		}
 		if o.Keys == "mode" && !sameLetters(word, "mode") {
 			continue // models and modes are other things
 		}

@@ -48,6 +48,13 @@ func restartOptions(c *choices) []Option {
 			set: setter{key: keyed(value.counts, &r.StopExitCodes), flag: loose(readExitCodes, &r.StopExitCodes, &c.wrong)}},
 		{Keys: "cron_restart cron", Flags: "cron-restart cron c", Beside: LeftOut, Usage: "`pattern` when to replace the workers, like \"0 4 * * *\" or @daily",
 			set: setter{key: setCron, flag: flagged(readCron, &r.Cron)}},
+		{Keys: "timeout", Flags: "timeout", Usage: "`time` how long a run of a job or a step may take, like 30m (default no limit)",
+			set: setter{key: setTimeout, flag: flagged(readTimeout, &r.Timeout)}},
+		{Keys: "overlap", Flags: "overlap", Usage: "`rule` when a job still runs at its next time: skip that time (default), or replace",
+			set: same(func(v value) (bool, error) {
+				word, err := oneOf([]string{"skip", "replace"})(v)
+				return word == "replace", err
+			}, &r.ReplacesRun)},
 	}
 }
 
@@ -123,6 +130,27 @@ func healthFlag(h *spec.Health) flagSetter {
 			return nil
 		})
 	}
+}
+
+// setTimeout ignores what people write into PM2's files, which has no such key.
+func setTimeout(d *draft, v value) error {
+	word, err := v.scalar()
+	if err == nil {
+		d.app.Restart.Timeout, err = readTimeout(word)
+	}
+	if err != nil && d.pm2 {
+		d.file.ignore("timeout")
+		return nil
+	}
+	return err
+}
+
+// readTimeout wants a unit: as milliseconds, a bare 3600 would end each run early.
+func readTimeout(word string) (float64, error) {
+	if n, err := strconv.ParseFloat(word, 64); err == nil && n != 0 {
+		return 0, fmt.Errorf("%s has no unit; write it like 90s, 30m or 2h", word)
+	}
+	return parseSeconds(word)
 }
 
 func setCron(d *draft, v value) error {

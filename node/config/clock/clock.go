@@ -21,6 +21,9 @@ func Parse(text string) (cron.Schedule, error) {
 // withoutWholeSteps puts the first value in the place of a step over all of them, which the parser refuses: people write "*/60" for every hour.
 func withoutWholeSteps(text string) string {
 	fields := strings.Fields(text)
+	if len(fields) > 1 && strings.Contains(fields[0], "TZ=") {
+		return fields[0] + " " + withoutWholeSteps(strings.Join(fields[1:], " "))
+	}
 	sizes := []int{60, 60, 24, 31, 12, 7}
 	for i := range fields {
 		at := i + len(sizes) - len(fields)
@@ -42,46 +45,8 @@ func withoutWholeSteps(text string) string {
 	return strings.Join(fields, " ")
 }
 
-// Schedule is when the workers of an app are replaced next.
-type Schedule struct {
-	Text string        // Text is the pattern.
-	cron cron.Schedule // nil where the text cannot be read
-	next time.Time
-}
-
-// New returns when a pattern comes next.
-func New(text string, now time.Time) Schedule {
-	c, err := Parse(text)
-	if err != nil {
-		return Schedule{Text: text} // it was checked where it was given; another release may read more
-	}
-	return Schedule{Text: text, cron: c, next: c.Next(now)}
-}
-
-// Resume goes on with a schedule whose next time was reckoned before.
-func Resume(text string, next time.Time) Schedule {
-	s := New(text, next)
-	s.next = next
-	return s
-}
-
-// Next is when the pattern comes next; zero for never.
-func (s *Schedule) Next() time.Time { return s.next }
-
-// Step reports whether the time has come, and reckons the next one. setBack: the clock was, so that what was next may be years away.
-func (s *Schedule) Step(now time.Time, setBack bool) (due bool) {
-	if s.cron == nil {
-		return false
-	}
-	due = !s.next.IsZero() && !now.Before(s.next) // there is no next time for a day that no year has
-	if due || setBack {
-		s.next = s.cron.Next(now)
-	}
-	return due
-}
-
 // Due reports whether a time of the pattern has come after since, and not after now.
 func Due(pattern string, since, now time.Time) bool {
-	s := New(pattern, since)
-	return s.cron != nil && !s.next.IsZero() && !s.next.After(now)
+	next := FindNext(pattern, since)
+	return !next.IsZero() && !next.After(now)
 }

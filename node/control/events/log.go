@@ -34,6 +34,9 @@ func groupOf(e api.Event) group {
 	if e.Kind == api.EventResolved {
 		return group{e.App, api.EventFinding}
 	}
+	if e.Run != nil { // the last success outlasts any number of failures
+		return group{e.App, e.Run.Outcome}
+	}
 	if e.Code == api.EventReplaced { // crashes must not displace the reason
 		return group{e.App, e.Code}
 	}

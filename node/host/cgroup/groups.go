@@ -30,10 +30,10 @@ const (
 
 // Limits bound a worker; 0 = none.
 type Limits struct {
-	Memory    uint64  // bytes
-	CPU       float64 // cores
-	Tasks     uint64  // processes and threads (count)
-	OpenFiles uint64  // descriptors of each process (count)
+	Memory    uint64  `json:"Memory"`    // bytes
+	CPU       float64 `json:"CPU"`       // cores
+	Tasks     uint64  `json:"Tasks"`     // processes and threads (count)
+	OpenFiles uint64  `json:"OpenFiles"` // descriptors of each process (count)
 }
 
 // Groups puts each worker with all that it starts into a control group of its own, where the node may (cgroup v2, and the group it runs in

@@ -6,5 +6,5 @@
 // Errors: processes that are gone, and those of other users, are passed over.
 //
 // Files in reading order: listening.go, sockets.go, wildcard.go, orphans.go, usage.go (CPU time and sockets of a worker), family.go,
-// delay.go.
+// delay.go, programpages.go.
 package procfs

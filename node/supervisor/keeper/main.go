@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"meshnode/node/host/procfs"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -36,6 +38,7 @@ func Main(ctx context.Context, o Options) int {
 	adopt(true)
 	defer adopt(false)
 	g.begin()
+	procfs.ReleaseProgramPages() // the start of all packages has touched half of the program, and the keeper needs little of it
 	k.run(ctx, true)
 	return g.end.code
 }

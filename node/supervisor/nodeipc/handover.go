@@ -19,15 +19,15 @@ const crashBase = 1 << 40
 
 // Remains is what a channel's successor, perhaps in another process, needs beside the socket itself.
 type Remains struct {
-	Unread  []byte   // Unread is what the worker wrote and nobody has understood yet: the begin of a message, or whole ones.
-	Tail    bool     // Tail is set where the next line is the end of a message that is skipped.
-	Held    []string // Held are the keys that the worker holds, sorted.
-	Seq     int64    // Seq is the last number that was used, 0 if that is not known.
-	Unacked int      // Unacked counts sockets whose receipt the worker has yet to confirm.
-	Preload bool     // Preload is set where the worker answers pings.
-	Load    bool     // Load is set where the worker reports its load.
-	Bare    bool     // Bare is set where the channel is the preload's own, and not one of Node's.
-	Ends    bool     // Ends is set where the worker takes "end".
+	Unread  []byte   `json:"Unread"`  // what the worker wrote and nobody has understood yet: the begin of a message, or whole ones.
+	Tail    bool     `json:"Tail"`    // set where the next line is the end of a message that is skipped.
+	Held    []string `json:"Held"`    // the keys that the worker holds, sorted.
+	Seq     int64    `json:"Seq"`     // the last number that was used, 0 if that is not known.
+	Unacked int      `json:"Unacked"` // Unacked counts sockets whose receipt the worker has yet to confirm.
+	Preload bool     `json:"Preload"` // set where the worker answers pings.
+	Load    bool     `json:"Load"`    // set where the worker reports its load.
+	Bare    bool     `json:"Bare"`    // set where the channel is the preload's own, and not one of Node's.
+	Ends    bool     `json:"Ends"`    // set where the worker takes "end".
 }
 
 // adopted is what a channel knows about its predecessor's doings. All but unread is guarded by the lock, or owned by Run: see each.

@@ -58,16 +58,16 @@ type fromPreload struct {
 // path and 0 for any free port. Family is "4", "6", "udp4", "udp6" or "-1" for a path. Key names the listener: workers of one app
 // that ask for the same key share it. Data is opaque (TLS ticket keys) and must be echoed, the first worker's to all.
 type Query struct {
-	Key      string
-	Address  string
-	Port     int
-	Family   string
-	FD       bool
-	IPv6Only bool
-	Reuse    bool   // Reuse is set where a datagram socket was asked for with reuseAddr.
-	Several  bool   // Several is set where a TCP port was asked for with reusePort: other processes may have it too.
-	Mode     uint32 // Mode is what a path is to allow beyond what is usual, in bits of a file's mode.
-	Data     json.RawMessage
+	Key      string          `json:"Key"`
+	Address  string          `json:"Address"`
+	Port     int             `json:"Port"`
+	Family   string          `json:"Family"`
+	FD       bool            `json:"FD"`
+	IPv6Only bool            `json:"IPv6Only"`
+	Reuse    bool            `json:"Reuse"`   // set where a datagram socket was asked for with reuseAddr.
+	Several  bool            `json:"Several"` // set where a TCP port was asked for with reusePort: other processes may have it too.
+	Mode     uint32          `json:"Mode"`    // what a path is to allow beyond what is usual, in bits of a file's mode.
+	Data     json.RawMessage `json:"Data"`
 	// Own is set where the worker can take a listening socket of its own and reports what it accepts from it (Handler.Load). It says nothing
 	// about later runs of the node.
 	Own bool `json:"-"`

@@ -52,8 +52,6 @@ func Open(o Options) *Book {
 	var err error
 	if b.poll, err = newPoller(); err != nil {
 		b.log.Warn("workers' pipes are looked at by the clock", "err", err)
-	} else {
-		b.wg.Go(b.poll.run)
 	}
 	b.keeper = newKeeper(b)
 	b.wg.Go(b.keeper.run)

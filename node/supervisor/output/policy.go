@@ -21,24 +21,26 @@ const (
 
 // Policy says how an app's output is kept. The zero value is the default.
 type Policy struct {
-	Merge     bool  // Merge has one file per stream for all workers of the app.
-	FileBytes int64 // FileBytes is the size at which a file turns over; 0 = DefaultFileBytes.
-	Keep      int   // Keep is how many older files are kept beside each; 0 = DefaultKeep, negative = none.
-	CapBytes  int64 // CapBytes bounds all files of the app together, those being written and the custom ones too; 0 = DefaultCapBytes. The disk may set a lower one.
-	Disabled  bool  // Disabled stores nothing. Lines can still be followed.
-	Private   bool  // Private: other users may not read the custom files.
-	Custom    Custom
+	Merge     bool  `json:"Merge"`     // Merge has one file per stream for all workers of the app.
+	FileBytes int64 `json:"FileBytes"` // the size at which a file turns over; 0 = DefaultFileBytes.
+	Keep      int   `json:"Keep"`      // how many older files are kept beside each; 0 = DefaultKeep, negative = none.
+	// CapBytes bounds all files of the app together, those being written and the custom ones too; 0 = DefaultCapBytes. The disk may set a
+	// lower one.
+	CapBytes int64  `json:"CapBytes"`
+	Disabled bool   `json:"Disabled"` // Disabled stores nothing. Lines can still be followed.
+	Private  bool   `json:"Private"`  // other users may not read the custom files.
+	Custom   Custom `json:"Custom"`
 }
 
 // Custom are files in which the app's lines stand as they were printed, as PM2 keeps them: beside the stored ones. "" means none; "NULL"
 // and "/dev/null" for a stream mean that nothing of it is stored at all.
 type Custom struct {
-	Out      string // Out is where standard output goes.
-	Err      string // Err is where standard error goes.
-	Combined string // Combined is where both go.
-	Exact    bool   // Exact leaves the number of the worker out of the names.
-	Dates    string // Dates is a format as PM2's log_date_format has it; "" = no date.
-	JSON     bool   // JSON writes each line as an object.
+	Out      string `json:"Out"`      // where standard output goes.
+	Err      string `json:"Err"`      // where standard error goes.
+	Combined string `json:"Combined"` // where both go.
+	Exact    bool   `json:"Exact"`    // Exact leaves the number of the worker out of the names.
+	Dates    string `json:"Dates"`    // a format as PM2's log_date_format has it; "" = no date.
+	JSON     bool   `json:"JSON"`     // JSON writes each line as an object.
 }
 
 func (p Policy) filled() Policy {

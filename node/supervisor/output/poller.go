@@ -14,9 +14,10 @@ import (
 // it hears of every write to every pipe, which costs the writer a system call's worth of waking each time. Only our epoll descriptor
 // is in the runtime's.
 type poller struct {
-	ep   *os.File
-	raw  syscall.RawConn
-	done chan struct{}
+	ep      *os.File
+	raw     syscall.RawConn
+	running sync.WaitGroup
+	start   sync.Once // with the first pipe
 
 	mu    sync.Mutex
 	ready map[int32]chan<- struct{}
@@ -32,7 +33,7 @@ func newPoller() (*poller, error) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("set up the epoll descriptor: %w", err)
 	}
-	p := &poller{ep: os.NewFile(uintptr(fd), "epoll"), done: make(chan struct{}), ready: make(map[int32]chan<- struct{})}
+	p := &poller{ep: os.NewFile(uintptr(fd), "epoll"), ready: make(map[int32]chan<- struct{})}
 	if p.raw, err = p.ep.SyscallConn(); err != nil {
 		p.ep.Close()
 		return nil, fmt.Errorf("set up the epoll descriptor: %w", err)
@@ -42,7 +43,6 @@ func newPoller() (*poller, error) {
 
 // run passes on what the kernel says until close.
 func (p *poller) run() {
-	defer close(p.done)
 	events := make([]unix.EpollEvent, 64)
 	for {
 		n := 0
@@ -69,7 +69,8 @@ func (p *poller) close() {
 		return
 	}
 	p.ep.Close()
-	<-p.done
+	p.start.Do(func() {})
+	p.running.Wait()
 }
 
 // add has c poked once for every arm.
@@ -79,6 +80,7 @@ func (p *poller) add(c chan<- struct{}) (token int32) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.start.Do(func() { p.running.Go(p.run) })
 	p.last++
 	p.ready[p.last] = c
 	return p.last

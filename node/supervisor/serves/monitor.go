@@ -42,12 +42,12 @@ type Options struct {
 
 // State tells whether a worker gets connections.
 type State struct {
-	Standby string            // Standby is why it gets none, or "" if it serves.
-	Doubt   string            // Doubt is why its check has no answer, if it serves all the same.
-	Cause   spec.StandbyCause // Cause is that of Standby or Doubt.
+	Standby string            `json:"Standby"` // why it gets none, or "" if it serves.
+	Doubt   string            `json:"Doubt"`   // why its check has no answer, if it serves all the same.
+	Cause   spec.StandbyCause `json:"Cause"`   // that of Standby or Doubt.
 	// LastResort is set if it gets connections only while no other instance serves.
-	LastResort bool
-	Epoch      uint64 // Epoch is that of the last yes.
+	LastResort bool   `json:"LastResort"`
+	Epoch      uint64 `json:"Epoch"` // that of the last yes.
 }
 
 // Monitor holds the state of one worker. A new worker is on standby.

@@ -77,7 +77,7 @@ function drawFindings(findings, view) {
 // drawTable lists the rows with a problem first. A column whose name begins with + is left out on a narrow screen.
 function drawTable(head, rows) {
   const wide = (i) => ({ class: head[i][0] === '+' ? 'wide' : undefined });
-  const order = (row) => Math.min(rank(row.severity), 2);
+  const order = (row) => (row.keepsPlace ? 0 : Math.min(rank(row.severity), 2));
   const sorted = rows.toSorted((a, b) => order(a) - order(b));
   return rows.length > 0 && el('div', { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': head[0] }, el('table', {},
     el('thead', {}, el('tr', {}, head.map((name, i) => el('th', { scope: 'col', ...wide(i) }, name.replace('+', ''))))),
@@ -123,11 +123,28 @@ function routeRow(r, view) {
 function drawFailure({ failure_logs: lines = [], routes = [] }, view) {
   const route = routes.find((r) => r.route === view.route);
   const f = JSON.parse(view.failure);
-  return [el('h2', {}, `${view.route}: status ${f.status} ${f.cause ?? ''} at ${clock(f.time, true)}`),
-    el('p', { class: 'dim' }, `Request ${f.request_id}, worker ${f.worker ?? '?'} on ${f.node}. `, el('a', { href: link(view) }, 'Close')),
+  const [title, subject] = view.route ? [`${view.route}: status ${f.status} ${f.cause ?? ''} at`, `Request ${f.request_id}`] :
+    ['The output of the run until', f.cause || 'It still runs'];
+  return [el('h2', {}, `${title} ${clock(f.time, true)}`),
+    el('p', { class: 'dim' }, `${subject}, worker ${f.worker ?? '?'} on ${f.node}. `, el('a', { href: link(view) }, 'Close')),
     el('pre', {}, lines.map((l) => `${uncoloured(l.text)}\n`).join('') || 'The worker has printed nothing at that moment.'),
     route && el('p', { class: 'dim' }, 'Last failures:',
       route.failures.flatMap((other) => [' ', el('a', { href: failureLink(route, other, view) }, clock(other.time, true))]))];
+}
+
+// A run opens the panel of a failed request, which shows a worker's output between two times.
+function runRow(r, view) {
+  const seconds = (Date.parse(r.end) - Date.parse(r.start)) / 1000;
+  const href = failureLink({ app: view.app, route: '' }, { time: r.end, seconds, node: r.node, worker: r.worker, cause: r.reason }, view);
+  const start = clock(r.start, true);
+  return { severity: { succeeded: 'good', failed: 'critical', skipped: 'warning' }[r.outcome] ?? 'note', keepsPlace: true,
+    cells: r.outcome === 'skipped' ? [start, r.outcome, '-', r.node] : [el('a', { href }, start), r.outcome, latency(seconds), r.node] };
+}
+
+function drawJob(job, view) {
+  const orNone = (time) => (time ? new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hourCycle: 'h23' }) : 'none');
+  return el('div', {}, figures([['Last success', orNone(job.last_success)], ['Next run', orNone(job.next)]]),
+    drawTable(['Runs', 'Outcome', 'Took', 'Server'], job.runs.map((r) => runRow(r, view))));
 }
 
 function releaseRow(r) {
@@ -135,11 +152,12 @@ function releaseRow(r) {
     cells: [String(r.release), r.state, r.since ? clock(r.since) : '-'] };
 }
 
-function drawTables({ status, workers = [], routes = [], releases = [], capacity }, view) {
+function drawTables({ status, workers = [], routes = [], releases = [], capacity, job }, view) {
   const routeTable = drawTable([`Routes of ${routes[0]?.app}, 30 min`, '+Requests', 'Failed', 'p50', '+p99', 'Total time'],
     routes.map((r) => routeRow(r, view)));
   if (view.app) {
-    return [routeTable, drawTable(['Workers', 'Status', 'CPU', 'Memory', '+Connections', '+Restarts', '+Release'], workers.map(workerRow)),
+    return [job && drawJob(job, view), routeTable,
+      drawTable(['Workers', 'Status', 'CPU', 'Memory', '+Connections', '+Restarts', '+Release'], workers.map(workerRow)),
       drawTable(['Releases', 'State', 'Since'], releases.toSorted((a, b) => b.release - a.release).map(releaseRow))];
   }
   return [drawTable(['Apps', 'p50', 'p99', 'Failed', '+Requests/s', 'Workers', '+Memory', '+Release'],

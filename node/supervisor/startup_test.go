@@ -10,6 +10,7 @@ import (
 
 // The first worker of a slot may take as long as it likes: after its time it is spoken of, and ready when it listens.
 func TestSlowFirstStart(t *testing.T) {
+	t.Parallel()
 	for name, of := range map[string]func(b *bench) Spec{
 		"Node.js": func(b *bench) Spec {
 			s := b.node(1, `process.on('SIGUSR2', () => require('http').createServer().listen(3000)); setInterval(() => {}, 1000); console.log('begun')`)
@@ -88,6 +89,7 @@ func TestWorkersThatNeverListenAreReplaced(t *testing.T) {
 
 // The word that wait_ready asks for is waited for as long as listen_timeout.
 func TestWordThatNeverComes(t *testing.T) {
+	t.Parallel()
 	for name, of := range map[string]func(b *bench, release uint64) Spec{
 		"Node.js": func(b *bench, release uint64) Spec {
 			return b.node(release, `require('http').createServer().listen(3000)`)
@@ -138,26 +140,26 @@ func TestComputingWorkerIsLeftAlone(t *testing.T) {
 }
 
 func TestPatience(t *testing.T) {
-	var r rises
+	var r startTimes
 	r.note("slow", 8*time.Second)
 	r.note("slow", time.Second)
 	for app, want := range map[string]time.Duration{"slow": 24 * time.Second, "other": slowest} {
-		if got := r.patience(Spec{App: app, Times: Times{Listen: 3 * time.Second}}); got != want {
+		if got := r.findStartLimit(Spec{App: app, Times: Times{Listen: 3 * time.Second}}); got != want {
 			t.Errorf("%s: %s, want %s", app, got, want)
 		}
 	}
-	if got := r.calm(Spec{App: "slow"}); got != 24*time.Second {
+	if got := r.findQuietTime(Spec{App: "slow"}); got != 24*time.Second {
 		t.Errorf("one of a slow app that never listens is ready after %s", got)
 	}
-	if got := r.calm(Spec{App: "other"}); got != slowest {
+	if got := r.findQuietTime(Spec{App: "other"}); got != slowest {
 		t.Errorf("one of an app of which no time is known is ready after %s", got)
 	}
 	r.note("quick", time.Second/10)
-	if got := r.calm(Spec{App: "quick"}); got != Quiet {
+	if got := r.findQuietTime(Spec{App: "quick"}); got != Quiet {
 		t.Errorf("one of a quick app that never listens is ready after %s", got)
 	}
 	for listen, want := range map[time.Duration]time.Duration{time.Second: time.Second, Quiet: Quiet + time.Second} {
-		if got := r.patience(Spec{App: "new", Times: Times{Listen: listen}, Guess: Guess{Undecided: true}}); got != want {
+		if got := r.findStartLimit(Spec{App: "new", Times: Times{Listen: listen}, Guess: Guess{Undecided: true}}); got != want {
 			t.Errorf("an app that nobody knows, with %s: %s, want %s", listen, got, want)
 		}
 	}

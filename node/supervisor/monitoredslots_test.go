@@ -9,7 +9,7 @@ import (
 	"meshnode/node/host/rights"
 )
 
-func TestEmbeddedWorkerIsMindedOnceItNeedsIt(t *testing.T) {
+func TestEmbeddedWorkerIsMonitoredOnceItNeedsIt(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
@@ -21,8 +21,8 @@ func TestEmbeddedWorkerIsMindedOnceItNeedsIt(t *testing.T) {
 	}
 	b.start(site(1, ""), StartFirst)
 	b.ready(1)
-	if n := len(b.sup.minder.slots.list()); n != 0 {
-		t.Errorf("%d slots are minded, want none", n)
+	if n := len(b.sup.monitor.slots.list()); n != 0 {
+		t.Errorf("%d slots are monitored, want none", n)
 	}
 	b.start(site(2, "* * * * * *"), StartFirst)
 	first := b.ready(2)
@@ -33,7 +33,7 @@ func TestEmbeddedWorkerIsMindedOnceItNeedsIt(t *testing.T) {
 	}
 	b.sup.Stop("app", 0)
 	b.stopped()
-	if n := len(b.sup.minder.slots.list()); n != 0 {
-		t.Errorf("%d slots are minded after the stop", n)
+	if n := len(b.sup.monitor.slots.list()); n != 0 {
+		t.Errorf("%d slots are monitored after the stop", n)
 	}
 }

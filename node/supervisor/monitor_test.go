@@ -1,10 +1,8 @@
 package supervisor
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,10 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"meshnode/node/config/clock"
-	"meshnode/node/host/cgroup"
+	"meshnode/node/supervisor/process"
 )
 
 // send sends a signal to a worker.
@@ -77,94 +72,8 @@ func TestMemoryOfATree(t *testing.T) {
 	st := b.ready(1)
 	b.eventually("memory", func() bool {
 		b.sup.poke() // asked again at once
-		return TreeMemory(st.PID) > 150<<20
+		return process.TreeMemory(st.PID) > 150<<20
 	})
-}
-
-// Workers that need more than their limit from the start are replaced ever more rarely; one that leaks is not kept for that.
-func TestRationsOfMemory(t *testing.T) {
-	sup := &Supervisor{o: Options{}, log: hclog.NewNullLogger(), slots: make(map[string]map[int]*slot)}
-	m := newMinder(sup)
-	sl := &slot{app: "app"}
-	now := time.Now()
-	var stays []time.Duration
-	for i := range 12 {
-		p := &process{Worker: Worker{ID: fmt.Sprint(i), App: "app"}, birth: birth{started: now}}
-		p.grown = now.Add(2 * time.Second)
-		for age := time.Second; ; age += time.Second {
-			if m.mayGo(sl, p, now.Add(age), false) {
-				stays = append(stays, age)
-				now = now.Add(age)
-				break
-			}
-		}
-	}
-	want := []time.Duration{time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 16 * time.Minute, maxRation, maxRation}
-	if !slices.Equal(stays[:len(want)], want) {
-		t.Errorf("stays %v", stays)
-	}
-	far := &process{Worker: Worker{ID: "far"}, birth: birth{started: now}}
-	far.grown = now
-	if m.mayGo(sl, far, now.Add(29*time.Second), true) || !m.mayGo(sl, far, now.Add(firstRation), true) {
-		t.Error("one that is far beyond the limit waits for the first ration, and no longer")
-	}
-	slow := &process{Worker: Worker{ID: "slow"}, birth: birth{started: now}}
-	slow.grown = now.Add(time.Hour)
-	if !m.mayGo(sl, slow, slow.grown, false) || m.rations[sl].stay != 0 {
-		t.Error("one that grew slowly ends the rations")
-	}
-}
-
-// By the clock all workers are replaced, one at a time, and one that had ended by itself is started; an app that is stopped stays so.
-func TestByTheClock(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	b := newBench(t)
-	s := b.spec(1, "polite ready wait")
-	s.Restart.Cron = "* * * * * *"
-	b.sup.Start(0, s, StartFirst)
-	b.sup.Start(1, s, StartFirst)
-	b.eventually("two rounds", func() bool {
-		st := b.sup.Status()
-		return len(st) == 2 && st[0].Restarts >= 2 && st[1].Restarts >= 2
-	})
-	b.sup.Stop("app", 0)
-	b.sup.Stop("app", 1)
-	b.stopped()
-	in, most := 0, 0
-	for _, l := range b.r.said("drain", "ended") {
-		if strings.HasPrefix(l, "route") {
-			in++
-		} else {
-			in--
-		}
-		most = max(most, in)
-	}
-	if most > 3 {
-		t.Errorf("%d workers at once, of 2 slots: %v", most, b.r.said("drain"))
-	}
-}
-
-func TestJobByTheClock(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	s := b.sh(1, began+"exit 0")
-	s.Restart.Off, s.Restart.Cron = true, "* * * * * *"
-	b.start(s, StartFirst)
-	b.until("three runs", func(s Status) bool { return s.Done && s.Restarts >= 2 })
-}
-
-// An app that cannot run twice is replaced all the same: the old worker ends first.
-func TestLonerByTheClock(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	s := b.spec(1, "polite ready wait")
-	s.Restart.Alone, s.Restart.Cron = true, "* * * * * *"
-	b.start(s, StopFirst)
-	b.until("replacement", func(s Status) bool { return s.State == StateReady && s.Worker != "app/0#1" })
-	if !b.r.before("route app/0#1", "unroute app/0#1", "ended app/0#1", "route app/0#2") {
-		t.Errorf("router: %v", b.r.said())
-	}
 }
 
 const hanging = `
@@ -207,24 +116,9 @@ func TestHungWorker(t *testing.T) {
 	}
 }
 
-// A node that did not run for a while takes nobody for hung.
-func TestLateLook(t *testing.T) {
-	b := newBench(t)
-	m := newMinder(b.sup)
-	now := time.Now()
-	for _, c := range []struct {
-		after time.Duration
-		late  bool
-	}{{0, false}, {time.Second, false}, {30 * time.Second, true}, {time.Second, false}} {
-		now = now.Add(c.after)
-		if m.look(now); m.late != c.late {
-			t.Errorf("look after %s: late %v", c.after, m.late)
-		}
-	}
-}
-
 // A worker that comes up and passes no check fails its start, with what the check said.
 func TestHealthCheckNeverPasses(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `require('http').createServer((req, res) => { res.statusCode = 500; res.end(); }).listen(3000);`)
 	s.Health = Health{Path: "/health", Interval: 50 * time.Millisecond, Timeout: time.Second, Fall: 3, Rise: 2, Hang: -1}
@@ -243,6 +137,7 @@ func TestHealthCheckNeverPasses(t *testing.T) {
 
 // A worker is ill while nothing can be connected to its port, and well again when it can.
 func TestHealthCheckTCP(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.node(1, `
 		const server = require('net').createServer((c) => c.resume());
@@ -265,6 +160,7 @@ func TestHealthCheckTCP(t *testing.T) {
 }
 
 func TestHealthCheck(t *testing.T) {
+	t.Parallel()
 	for mode, where := range map[Mode]string{ModeCluster: "3000", ModePort: "process.env.PORT"} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
@@ -321,42 +217,6 @@ func TestHealthCheck(t *testing.T) {
 	}
 }
 
-func TestScheduleWhenTheClockIsSet(t *testing.T) {
-	noon := time.Date(2026, 11, 30, 12, 0, 30, 0, time.UTC)
-	for name, c := range map[string]struct {
-		shown []time.Duration // what the clock shows at one look after the other, from noon
-		want  []bool
-	}{
-		"in order":           {[]time.Duration{time.Second, 29 * time.Second, 30 * time.Second, 31 * time.Second, 90 * time.Second}, []bool{false, false, true, false, true}},
-		"set ahead":          {[]time.Duration{24 * time.Hour, 24*time.Hour + time.Second}, []bool{true, false}},
-		"set ahead and back": {[]time.Duration{10 * 365 * 24 * time.Hour, time.Second, 30 * time.Second}, []bool{true, false, true}},
-		"set back":           {[]time.Duration{-time.Hour, -time.Hour + 29*time.Second, -time.Hour + 31*time.Second}, []bool{false, false, true}},
-	} {
-		s := clock.New("* * * * *", noon)
-		last := noon
-		for i, d := range c.shown {
-			now := noon.Add(d)
-			if due := s.Step(now, now.Before(last)); due != c.want[i] {
-				t.Errorf("%s: at %s due is %v", name, now, due)
-			}
-			last = now
-		}
-	}
-}
-
-// A pattern that names a day which no year has restarts nothing.
-func TestScheduleThatNeverComes(t *testing.T) {
-	noon := time.Date(2026, 11, 30, 12, 0, 30, 0, time.UTC)
-	for _, text := range []string{"0 0 31 2 *", "0 0 30 2 *", "0 0 31 4,6,9,11 *"} {
-		s := clock.New(text, noon)
-		for day := range 400 {
-			if s.Step(noon.AddDate(0, 0, day), day%2 == 1) {
-				t.Fatalf("%q is due after %d days", text, day)
-			}
-		}
-	}
-}
-
 func TestStartOfAProcess(t *testing.T) {
 	cmd := exec.Command("sleep", "60")
 	before := time.Now()
@@ -371,28 +231,5 @@ func TestStartOfAProcess(t *testing.T) {
 	}
 	if at := startOf(-1, after); !at.Equal(after) {
 		t.Errorf("a process that is gone was started at %s", at)
-	}
-}
-
-func TestStarvation(t *testing.T) {
-	dir := t.TempDir()
-	groups := &cgroup.Groups{Base: dir}
-	own := groups.Folder(7)
-	if err := os.MkdirAll(own, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	events := filepath.Join(own, "memory.events")
-	s := newStarvation()
-	s.before = [2]uint64{1 << 62, 1 << 62} // what others on this machine do is of no matter here
-	for text, want := range map[string]bool{"low 0\noom 1\noom_kill 0\n": false, "low 0\noom 1\noom_kill 2\noom_group_kill 0\n": true, "": false} {
-		if err := os.WriteFile(events, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		if got := s.ended(groups, 7); got != want {
-			t.Errorf("%q: %v", text, got)
-		}
-	}
-	if s.ended(nil, 7) {
-		t.Error("ended for want of memory where nobody was")
 	}
 }

@@ -1,19 +1,22 @@
-package lab
+package nameserver
 
 import (
 	"net"
+	"testing"
+
+	"meshnode/e2e/lab"
 
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// ServeNames runs a name server at an address of the lab's client.
-func (l *Lab) ServeNames(ip string, answer func(dnsmessage.Question) []dnsmessage.ResourceBody) {
-	l.t.Helper()
+// Start runs a name server at an address of the lab's client.
+func Start(t testing.TB, l *lab.Lab, ip string, answer func(dnsmessage.Question) []dnsmessage.ResourceBody) {
+	t.Helper()
 	var c net.PacketConn
 	if err := l.Inside(func() (err error) { c, err = net.ListenPacket("udp", ip+":53"); return err }); err != nil {
-		l.t.Fatal(err)
+		t.Fatal(err)
 	}
-	l.t.Cleanup(func() { c.Close() })
+	t.Cleanup(func() { c.Close() })
 	go func() {
 		for b := make([]byte, 1500); ; {
 			n, from, err := c.ReadFrom(b)

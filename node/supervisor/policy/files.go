@@ -1,10 +1,9 @@
-package supervisor
+package policy
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/host/filewatch"
 	"meshnode/node/host/rights"
@@ -26,20 +26,21 @@ const (
 	returnEvery = time.Second           // how often it is looked whether what was to be watched, and is not there, has come (back)
 )
 
-// fileWatch has the workers of an app replaced when files change, for apps that ask for it. The minder's goroutine owns it.
-type fileWatch struct {
-	m      *minder
-	apps   map[string]*appWatch
-	failed map[string]*Spec // apps whose files cannot be watched
-	before bool             // it has followed the apps before
+// WatchOptions are what WatchFiles needs.
+type WatchOptions struct {
+	Dir            string
+	Paths, Ignored []string
+	Delay          time.Duration
+	User           *rights.User // whose files they are
+	Log            hclog.Logger
+	OnChange       func(Round)
+	OnUnwatched    func() // for each folder beyond a limit
 }
 
-// appWatch follows the files of one app. Its run owns it.
-type appWatch struct {
-	m       *minder
-	of      *Spec
+// FileWatch follows the files of one app. Its run owns it.
+type FileWatch struct {
+	o       WatchOptions
 	w       *filewatch.Watcher
-	user    *rights.User // whose files they are
 	roots   []globs.Root
 	ignored *globs.Patterns
 	folders map[string]bool // that are watched
@@ -48,54 +49,8 @@ type appWatch struct {
 	ending  sync.WaitGroup
 }
 
-func newFileWatch(m *minder) *fileWatch {
-	return &fileWatch{m: m, apps: make(map[string]*appWatch), failed: make(map[string]*Spec)}
-}
-
-// follow watches for these apps what they ask for, and nothing else. An app whose workers are all down is still watched: the next change may
-// be what mends it.
-func (f *fileWatch) follow(running map[string]*Spec) {
-	for app, a := range f.apps {
-		if spec := running[app]; spec == nil || !sameWatch(spec, a.of) {
-			a.close()
-			delete(f.apps, app)
-		}
-	}
-	for app, spec := range f.failed {
-		if running[app] != spec {
-			delete(f.failed, app)
-		}
-	}
-	for app, spec := range running {
-		if len(spec.Restart.Watch) == 0 || f.apps[app] != nil || f.failed[app] != nil {
-			continue
-		}
-		a, err := f.m.watch(spec)
-		if err != nil {
-			f.m.sup.log.Warn("files are not watched", "app", app, "err", err)
-			f.failed[app] = spec
-			continue
-		}
-		f.apps[app] = a
-		if !f.before {
-			a.missed(f.m.sup.serving())
-		}
-	}
-	f.before = true
-}
-
-func (f *fileWatch) close() {
-	for a := range maps.Values(f.apps) {
-		a.close()
-	}
-}
-
-func sameWatch(a, b *Spec) bool {
-	return slices.Equal(a.Restart.Watch, b.Restart.Watch) && slices.Equal(a.Restart.IgnoreWatch, b.Restart.IgnoreWatch) &&
-		a.Restart.WatchDelay == b.Restart.WatchDelay && a.Dir == b.Dir
-}
-
-func (m *minder) watch(spec *Spec) (*appWatch, error) {
+// WatchFiles begins a round when a file changes.
+func WatchFiles(o WatchOptions) (*FileWatch, error) {
 	w, err := filewatch.Open()
 	if errors.Is(err, syscall.EMFILE) {
 		return nil, fmt.Errorf("%w: the kernel has no more for this user; raise fs.inotify.max_user_instances", err)
@@ -103,14 +58,10 @@ func (m *minder) watch(spec *Spec) (*appWatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &appWatch{m: m, of: spec, w: w, folders: make(map[string]bool)}
-	if a.user, err = Rights(spec.Account); err != nil {
-		w.Close()
-		return nil, err
-	}
+	a := &FileWatch{o: o, w: w, folders: make(map[string]bool)}
 	a.look(func() {
-		a.roots = globs.RootsOf(spec.Restart.Watch)
-		a.ignored = globs.New(spec.Dir, globs.PathsOf(a.roots), spec.Restart.IgnoreWatch)
+		a.roots = globs.RootsOf(o.Paths)
+		a.ignored = globs.New(o.Dir, globs.PathsOf(a.roots), o.Ignored)
 		for _, path := range globs.PathsOf(a.roots) {
 			a.addRoot(path)
 		}
@@ -120,23 +71,24 @@ func (m *minder) watch(spec *Spec) (*appWatch, error) {
 }
 
 // look does what looks at files, with the rights of the app's user: a link must not tell them what happens in folders that are closed to them.
-func (a *appWatch) look(do func()) {
-	err := a.user.Do(func() error {
+func (a *FileWatch) look(do func()) {
+	err := a.o.User.Do(func() error {
 		do()
 		return nil
 	})
 	if err != nil {
-		a.m.sup.log.Warn("files are not watched", "app", a.of.App, "err", err)
+		a.o.Log.Warn("files are not watched", "err", err)
 	}
 }
 
-func (a *appWatch) close() {
+// Close ends the watch.
+func (a *FileWatch) Close() {
 	a.w.Close()
 	a.ending.Wait()
 }
 
 // addRoot watches what the app asks for: a file, or a folder with all below it. What is not there is looked for again.
-func (a *appWatch) addRoot(root string) {
+func (a *FileWatch) addRoot(root string) {
 	fi, err := os.Stat(root)
 	switch {
 	case err != nil:
@@ -151,7 +103,7 @@ func (a *appWatch) addRoot(root string) {
 }
 
 // add watches a folder with all below it.
-func (a *appWatch) add(folder string) {
+func (a *FileWatch) add(folder string) {
 	// The dot has a link to a folder followed, where that is what is to be watched.
 	_ = filepath.WalkDir(folder+"/.", func(path string, d fs.DirEntry, err error) error {
 		switch path = filepath.Clean(path); {
@@ -167,16 +119,17 @@ func (a *appWatch) add(folder string) {
 }
 
 // addFolder watches one folder, and reports whether there was room for it.
-func (a *appWatch) addFolder(path string) bool {
+func (a *FileWatch) addFolder(path string) bool {
 	if len(a.folders) >= maxWatched {
-		a.m.sup.meter.count(metricUnwatched, 1)
+		a.o.OnUnwatched()
 		return false
 	}
 	err := a.w.Add(path)
 	if errors.Is(err, syscall.ENOSPC) {
-		a.m.sup.meter.count(metricUnwatched, 1)
+		a.o.OnUnwatched()
 		if !a.full {
-			a.m.sup.log.Warn("the kernel watches no more folders for this user, and changes below the others are not noticed; raise fs.inotify.max_user_watches", "app", a.of.App, "path", path)
+			a.o.Log.Warn("the kernel watches no more folders for this user, and changes below the others are not noticed; "+
+				"raise fs.inotify.max_user_watches", "path", path)
 		}
 		a.full = true
 		return false
@@ -188,19 +141,20 @@ func (a *appWatch) addFolder(path string) bool {
 }
 
 // relevant reports whether a changed path is, or is below, what is watched, and not ignored.
-func (a *appWatch) relevant(path string) bool {
+func (a *FileWatch) relevant(path string) bool {
 	return !a.ignored.Fit(path) && slices.ContainsFunc(a.roots, func(r globs.Root) bool { return r.Wants(path) })
 }
 
 // run waits for changes, and for the quiet after them.
-func (a *appWatch) run() {
-	quiet, back := stoppedTimer(), time.NewTicker(returnEvery)
+func (a *FileWatch) run() {
+	quiet, back := time.NewTimer(time.Hour), time.NewTicker(returnEvery)
+	quiet.Stop()
 	defer quiet.Stop()
 	defer back.Stop()
 	changed := ""
 	note := func(what string) {
 		changed = what
-		quiet.Reset(max(a.of.Restart.WatchDelay, leastQuiet))
+		quiet.Reset(max(a.o.Delay, leastQuiet))
 	}
 	for {
 		select {
@@ -225,13 +179,13 @@ func (a *appWatch) run() {
 				}
 			})
 		case <-quiet.C:
-			a.m.begin(a.of.App, "a file changed: "+changed)
+			a.o.OnChange(Round{Since: time.Now(), Reason: "a file changed: " + changed})
 		}
 	}
 }
 
 // take follows a change, and reports whether it is one of interest.
-func (a *appWatch) take(e fsnotify.Event) bool {
+func (a *FileWatch) take(e fsnotify.Event) bool {
 	if e.Op == fsnotify.Chmod {
 		return false
 	}
@@ -252,7 +206,7 @@ func (a *appWatch) take(e fsnotify.Event) bool {
 }
 
 // comeBack watches what was missing and has come, and returns one such path.
-func (a *appWatch) comeBack() (root string) {
+func (a *FileWatch) comeBack() (root string) {
 	missing := a.missing
 	a.missing = nil
 	for _, path := range missing {
@@ -264,7 +218,7 @@ func (a *appWatch) comeBack() (root string) {
 }
 
 // filled reports whether a new folder holds something whose change would have counted: it may have come before the folder was watched.
-func (a *appWatch) filled(folder string) bool {
+func (a *FileWatch) filled(folder string) bool {
 	found := false
 	_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 		if err == nil && a.relevant(path) {
@@ -276,17 +230,8 @@ func (a *appWatch) filled(folder string) bool {
 	return found
 }
 
-// missed begins a round where a file was changed while no process of the node watched it.
-func (a *appWatch) missed(all []*process) {
-	var oldest time.Time
-	for _, p := range all {
-		if p.App == a.of.App && p.Adopted && (oldest.IsZero() || p.started.Before(oldest)) {
-			oldest = p.started
-		}
-	}
-	if oldest.IsZero() {
-		return
-	}
+// CatchUp looks for changes after a time, which no process of the node may have seen.
+func (a *FileWatch) CatchUp(oldest time.Time) {
 	var changed string
 	var at time.Time
 	for _, root := range globs.PathsOf(a.roots) {
@@ -306,6 +251,6 @@ func (a *appWatch) missed(all []*process) {
 		})
 	}
 	if changed != "" {
-		a.m.beginAt(at, a.of.App, "a file changed: "+changed)
+		a.o.OnChange(Round{Since: at, Reason: "a file changed: " + changed})
 	}
 }
