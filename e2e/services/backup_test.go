@@ -86,10 +86,11 @@ func backUpOffSite(t *testing.T, d *debianLab) (variables string) {
 	d.write(1, "backup/meshnode.yaml", file)
 	d.write(1, "backup/backup.sh", d.nextBlock())
 	variables = "export RCLONE_QUIET=true\n" + strings.ReplaceAll(d.nextBlock(), "https://s3.example.com", startStorage(t, d))
-	d.await(1, variables+"mkdir -p old; for days in 6 8; do echo >old/$days; touch -d \"-$days days\" old/$days; done; rclone copy old :crypt:", "")
+	d.sh(1, `for days in 1 2 3 4 5 6 8; do mkdir -p old/0$days; touch -d "-$days days" old/0$days/complete; done`)
+	d.await(1, variables+"rclone copy old :crypt:", "")
 	t.Log(d.sh(1, variables+d.nextBlock()))
 	d.await(1, "meshnode describe backup | grep -c succeeded || meshnode logs backup", "1")
-	d.await(1, variables+"rclone lsf --files-only :crypt:", "6")
+	d.await(1, variables+"rclone lsf -R --files-only :crypt: | grep -o ^0. | sort | xargs", "01 02 03 04 05 06")
 	d.sh(1, variables+"rclone cat :s3:your-bucket >raw; grep -q RCLONE raw; ! grep -e PGDMP -e 'a picture' raw")
 
 	d.sh(1, `node -e "http.createServer((q, s) => q.on('end', () => s.end()).pipe(process.stdout)).listen(9000)" >alarms 2>&1 &`)

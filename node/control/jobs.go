@@ -78,9 +78,11 @@ func findDueTime(app spec.App, runs []api.JobRun, all map[string]api.LocalStatus
 		if l.Runs == nil { // an older server keeps no records
 			return time.Time{}
 		}
-		since = max(since, now.Unix()-int64(l.Member.Uptime))
+		if !l.Member.Temporary { // it may have been an older one until then
+			since = max(since, now.Unix()-int64(l.Member.Uptime))
+		}
 	}
-	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && app.Ran.Time <= runs[0].End.Unix() {
+	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && max(app.Since, app.Ran.Time) < runs[0].Next.Unix() {
 		return runs[0].Next
 	}
 	return clock.FindNext(app.Restart.Cron, time.Unix(since, 0).Add(missedAfter).In(now.Location())).UTC()

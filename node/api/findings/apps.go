@@ -7,7 +7,7 @@ var (
 	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
 		"see: meshnode logs {app}; mend it, then: meshnode reload {app}"}
 	JobSkipped = Kind{"job_skipped", warning, "{app} has skipped its run of {time} on {nodes}: {why}",
-		"see: meshnode describe {app}; give it a timeout, a longer interval, or overlap: replace"}
+		"give it a timeout or a longer interval; to end a run that hangs: meshnode reload {app}"}
 	JobMissed = Kind{"job_missed", warning, "{app} was due at {time}, and has not run",
 		"see: meshnode describe {app}; to run it now: meshnode reload {app}"}
 	CrashLoop = Kind{"crash_loop", warning,

@@ -49,12 +49,9 @@ func restartOptions(c *choices) []Option {
 		{Keys: "cron_restart cron", Flags: "cron-restart cron c", Beside: LeftOut, Usage: "`pattern` when to replace the workers, like \"0 4 * * *\" or @daily",
 			set: setter{key: setCron, flag: flagged(readCron, &r.Cron)}},
 		{Keys: "timeout", Flags: "timeout", Usage: "`time` how long a run of a job or a step may take, like 30m (default no limit)",
-			set: setter{key: setTimeout, flag: flagged(readTimeout, &r.Timeout)}},
+			set: setOwnKey("timeout", readTimeout, &r.Timeout)},
 		{Keys: "overlap", Flags: "overlap", Usage: "`rule` when a job still runs at its next time: skip that time (default), or replace",
-			set: same(func(v value) (bool, error) {
-				word, err := oneOf([]string{"skip", "replace"})(v)
-				return word == "replace", err
-			}, &r.ReplacesRun)},
+			set: setOwnKey("overlap", readOverlap, &r.ReplacesRun)},
 	}
 }
 
@@ -132,17 +129,24 @@ func healthFlag(h *spec.Health) flagSetter {
 	}
 }
 
-// setTimeout ignores what people write into PM2's files, which has no such key.
-func setTimeout(d *draft, v value) error {
-	word, err := v.scalar()
-	if err == nil {
-		d.app.Restart.Timeout, err = readTimeout(word)
-	}
-	if err != nil && d.pm2 {
-		d.file.ignore("timeout")
-		return nil
-	}
-	return err
+// setOwnKey is for a key that PM2 does not have. In its files, people may have meant something else by it.
+func setOwnKey[T any](key string, read func(string) (T, error), field *T) setter {
+	return setter{flag: flagged(read, field), key: func(d *draft, v value) error {
+		word, err := v.scalar()
+		if err == nil {
+			*field, err = read(word)
+		}
+		if err != nil && d.pm2 {
+			d.file.ignore(key)
+			return nil
+		}
+		return err
+	}}
+}
+
+func readOverlap(word string) (bool, error) {
+	word, err := oneOf([]string{"skip", "replace"})(value{kind: text, word: word})
+	return word == "replace", err
 }
 
 // readTimeout wants a unit: as milliseconds, a bare 3600 would end each run early.

@@ -29,7 +29,7 @@ func DescribeRun(app spec.App, x supervisor.Exit, node string) api.Event {
 	switch e.Run, run.Outcome = run, api.RunStopped; {
 	case x.Cause.Finished:
 		run.Outcome = api.RunSucceeded
-	case x.Cause.Failed:
+	case x.Cause.Failed, x.Cause.Replaced != "" && len(app.Addresses()) == 0:
 		run.Outcome = api.RunFailed
 	case e.Text == "":
 		e.Kind, e.Severity, e.Text = "job", "", fmt.Sprintf("%s/%d on %s was stopped before its end", x.App, x.Slot, node)

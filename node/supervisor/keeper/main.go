@@ -161,6 +161,7 @@ func Local(log hclog.Logger) (c *Client, run func(), stop func(), err error) {
 
 // Ready says that the node serves.
 func (c *Client) Ready() error {
+	procfs.ReleaseProgramPages() // those of the start, and of the client's commands
 	_, err := c.ask(packet{Kind: kindReady}, nil)
 	return err
 }
