@@ -44,11 +44,9 @@ func generalize(segment []byte, slugHyphens int) string {
 	return ""
 }
 
-var filePatterns = strings.Fields("*.js *.css *.png *.jpg *.svg *.webp *.woff2 *.ico *.mjs *.map *.jpeg *.gif *.avif *.woff *.ttf *.mp4 " +
-	"*.pdf *.zip")
-
 func findFilePattern(extension []byte) string {
-	for _, pattern := range filePatterns {
+	for _, pattern := range [...]string{"*.js", "*.css", "*.png", "*.jpg", "*.svg", "*.webp", "*.woff2", "*.ico", "*.mjs", "*.map",
+		"*.jpeg", "*.gif", "*.avif", "*.woff", "*.ttf", "*.mp4", "*.pdf", "*.zip"} {
 		if pattern[2:] == string(extension) {
 			return pattern
 		}

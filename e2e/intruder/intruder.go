@@ -1,7 +1,6 @@
 package intruder
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,7 +58,7 @@ func (s Server) order(names ...string) {
 		_, err := s.try(`meshnode list -json >../list; [ "$(grep -c '"ready"' ../list)" = "$(grep -c '"status"' ../list)" ]`)
 		return err
 	})
-	list, _ := json.Marshal(append([]string{}, names...))
+	list := strings.ReplaceAll(fmt.Sprintf("%q", names), `" "`, `", "`)
 	s.must(fmt.Sprintf(`node=$(cat %[1]s/lock); printf '{"data": %[1]q, "program": %q, "attempts": %s, "node": %%d, "keeper": %%d}' \
 		$node $(ps -o ppid= -p $node) >../order`, s.DataDir, s.Program, list))
 }

@@ -59,7 +59,8 @@ func describeJob(app spec.App, all map[string]api.LocalStatus, now time.Time) *a
 		return nil
 	}
 	runs := mergeRuns(app.Name, all)
-	job := &api.JobStatus{Runs: runs[:min(len(runs), events.ShownRuns)]}
+	job := &api.JobStatus{Runs: slices.Clone(runs[:min(len(runs), events.ShownRuns)])}
+	slices.SortStableFunc(job.Runs, func(a, b api.JobRun) int { return b.Start.Compare(a.Start) })
 	if i := slices.IndexFunc(runs, func(r api.JobRun) bool { return r.Outcome == api.RunSucceeded }); i >= 0 {
 		job.LastSuccess = runs[i].End
 	}

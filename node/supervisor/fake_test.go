@@ -90,9 +90,9 @@ func runFakeNode(t *testing.T, program fakeProgram, restart Restart, test func(*
 }
 
 // expect lets time pass, and compares the events that contain a word.
-func (n *fakeNode) expect(seconds time.Duration, word, want string) {
+func (n *fakeNode) expect(seconds int, word, want string) {
 	n.t.Helper()
-	time.Sleep(seconds * time.Second)
+	time.Sleep(time.Duration(seconds) * time.Second)
 	var got []string
 	for synctest.Wait(); len(n.events) > 0; {
 		if e := <-n.events; strings.Contains(e, word) {

@@ -40,9 +40,9 @@ type slot struct {
 type shown struct {
 	status  atomic.Pointer[Status]
 	serving atomic.Pointer[workerProcess] // ready, and nobody has told it to end
-	runs    atomic.Pointer[Spec]    // what the worker was, or is to be, started with
+	runs    atomic.Pointer[Spec]          // what the worker was, or is to be, started with
 	latest  atomic.Pointer[workerProcess] // the last one that was started with no older one beside it
-	alive   processSet              // the ones still running
+	alive   processSet                    // the ones still running
 }
 
 func newSlot(sup *Supervisor, app string, index int, release uint64) *slot {
@@ -146,6 +146,9 @@ func (s *slot) recordExit(p *workerProcess) exitEvent {
 		s.sup.o.OnExit(describeExit(p))
 	}
 	e := exitEvent{id: p.ID, how: p.exit.String(), code: p.exit.Code(), noRestart: p.stays(), finished: p.worked()}
+	if p.record().TimedOut { // its last lines are not the cause
+		return e
+	}
 	if e.tail = p.tail(); !s.state.restartsOnExit(p.ID) {
 		return e
 	}

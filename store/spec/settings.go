@@ -91,14 +91,7 @@ func NormalSetting(key, value string) (string, error) {
 			return "", fmt.Errorf("%s: %q is neither %s nor %s", key, value, ForwardTLS, ForwardPlain)
 		}
 	case SettingIdle:
-		if value == "" || value == "0" {
-			return "", nil
-		}
-		d, err := time.ParseDuration(value)
-		if err != nil || d < MinIdle {
-			return "", fmt.Errorf("%s: %q is no time of at least %s, like 10m, and not 0 for never", key, value, MinIdle)
-		}
-		value = d.String()
+		return normalIdle(value)
 	case SettingKeepAlive:
 		if value == "" {
 			return "", nil
@@ -277,4 +270,15 @@ func (c *Cluster) IdleTimeout() time.Duration {
 		return 0
 	}
 	return max(d, 0)
+}
+
+func normalIdle(value string) (string, error) {
+	if value == "" || value == "0" {
+		return "", nil
+	}
+	d, err := time.ParseDuration(value)
+	if err != nil || d < MinIdle {
+		return "", fmt.Errorf("%s: %q is no time of at least %s, like 10m, and not 0 for never", SettingIdle, value, MinIdle)
+	}
+	return d.String(), nil
 }

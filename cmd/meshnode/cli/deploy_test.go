@@ -20,7 +20,8 @@ func samples() map[string]string {
 	return map[string]string{
 		"interpreter": "prog", "node-args": "--inspect|-r|./x.js", "user": "www-data", "group": "www-data", "instance-var": "SLOT", "increment-var": "PORT",
 		"env": "A=1", "secret-env": "B=2", "filter-env": "AWS_*", "i": "3", "port": "80", "listen-timeout": "5s", "kill-timeout": "5s", "drain-timeout": "7s", "watch-time": "5s",
-		"wave":   "25%",
+		"wave":    "25%",
+		"timeout": "30m -no-autorestart", "overlap": "replace",
 		"assets": "/assets=dist -host a.example", "keep-assets": "7d",
 		"one-primary":  " -serves true -mode port -port 80 -total 1",
 		"ignore-watch": "tmp", "watch-delay": "4s", "max-memory-restart": "300M", "min-uptime": "5s", "max-restarts": "3", "restart-delay": "5s", "exp-backoff-restart-delay": "5s",

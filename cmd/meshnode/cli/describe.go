@@ -175,6 +175,8 @@ func specTable(a spec.App, s api.AppStatus) string {
 	state := fmt.Sprintf("%d of %s ready", s.Ready, layout.Plural(s.Workers, "worker"))
 	if a.Stopped {
 		state = "stopped"
+	} else if a.Job() && s.Ready == 0 {
+		state = "a job, at " + a.Restart.Cron
 	}
 	row("state", state)
 	release := fmt.Sprint(a.Release)

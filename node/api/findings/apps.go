@@ -7,7 +7,7 @@ var (
 	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
 		"see: meshnode logs {app}; mend it, then: meshnode reload {app}"}
 	JobSkipped = Kind{"job_skipped", warning, "{app} has skipped its run of {time} on {nodes}: {why}",
-		"give it a timeout or a longer interval; to end a run that hangs: meshnode reload {app}"}
+		"give it a longer interval, or a shorter timeout; to end a run that hangs: meshnode reload {app}"}
 	JobMissed = Kind{"job_missed", warning, "{app} was due at {time}, and has not run",
 		"see: meshnode describe {app}; to run it now: meshnode reload {app}"}
 	CrashLoop = Kind{"crash_loop", warning,

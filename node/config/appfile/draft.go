@@ -93,10 +93,7 @@ func (d *draft) finish() {
 	if d.failed {
 		return
 	}
-	if r := &d.app.Restart; d.pm2 && r.Timeout > 0 && !r.Off {
-		r.Timeout = 0
-		d.file.ignore("timeout")
-	}
+	d.checkJob()
 	if d.needsNoFolder() {
 		d.app.Dir = "/"
 	}

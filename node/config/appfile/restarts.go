@@ -137,7 +137,7 @@ func setOwnKey[T any](key string, read func(string) (T, error), field *T) setter
 			*field, err = read(word)
 		}
 		if err != nil && d.pm2 {
-			d.file.ignore(key)
+			d.warnOnce(fmt.Sprintf("%s is left out: %v", key, err))
 			return nil
 		}
 		return err
@@ -151,10 +151,23 @@ func readOverlap(word string) (bool, error) {
 
 // readTimeout wants a unit: as milliseconds, a bare 3600 would end each run early.
 func readTimeout(word string) (float64, error) {
-	if n, err := strconv.ParseFloat(word, 64); err == nil && n != 0 {
-		return 0, fmt.Errorf("%s has no unit; write it like 90s, 30m or 2h", word)
+	seconds, err := parseSeconds(word)
+	if bare, _ := strconv.ParseFloat(word, 64); err != nil || bare != 0 {
+		return 0, fmt.Errorf("%q is no time with a unit, like 90s, 30m or 2h", clip(word))
 	}
-	return parseSeconds(word)
+	return seconds, nil
+}
+
+// checkJob warns of keys that do not do what they seem to.
+func (d *draft) checkJob() {
+	r := &d.app.Restart
+	if d.pm2 && r.Timeout > 0 && !r.Off {
+		r.Timeout = 0
+		d.warnOnce("timeout is left out: it limits a job or a step, which has autorestart: false")
+	}
+	if zone := d.app.Env["TZ"]; zone != "" && zone != "UTC" && r.Cron != "" && !strings.Contains(r.Cron, "TZ=") {
+		d.warnOnce(fmt.Sprintf("cron uses the server's time zone, and not the app's TZ; to name one, write %q", "TZ="+zone+" "+r.Cron))
+	}
 }
 
 func setCron(d *draft, v value) error {
@@ -184,6 +197,9 @@ var errNever = errors.New("never comes")
 
 // checkCron reports why a pattern says no times.
 func checkCron(pattern string) error {
+	if strings.Contains(strings.TrimSpace(pattern), " TZ=") {
+		return errors.New(`the time zone comes first, like "TZ=Europe/Berlin 0 3 * * *"`)
+	}
 	times, err := clock.Parse(pattern)
 	if err == nil && times.Next(time.Now()).IsZero() {
 		return fmt.Errorf("%s %w", pattern, errNever)

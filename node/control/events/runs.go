@@ -29,7 +29,9 @@ func DescribeRun(app spec.App, x supervisor.Exit, node string) api.Event {
 	switch e.Run, run.Outcome = run, api.RunStopped; {
 	case x.Cause.Finished:
 		run.Outcome = api.RunSucceeded
-	case x.Cause.Failed, x.Cause.Replaced != "" && len(app.Addresses()) == 0:
+	case x.Cause.Replaced != "" && len(app.Addresses()) == 0:
+		run.Outcome, run.Reason = api.RunFailed, spec.Clip("was replaced before its end: "+x.Cause.Replaced, 200)
+	case x.Cause.Failed:
 		run.Outcome = api.RunFailed
 	case e.Text == "":
 		e.Kind, e.Severity, e.Text = "job", "", fmt.Sprintf("%s/%d on %s was stopped before its end", x.App, x.Slot, node)

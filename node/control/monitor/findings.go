@@ -177,7 +177,7 @@ func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
 	} else if cause.Delay > 2*stats.OverdueTime {
 		delay = ", which has not responded for " + api.FormatLatency(cause.Delay/2)
 	}
-	kind, detail := cmp.Or(slowKinds[cause.Kind], findings.Slow), cause.Node
+	kind, detail := findSlowKind(cause.Kind), cause.Node
 	if cause.Kind == api.CauseDependency {
 		detail = nameAddress(cause) + delay
 	}
@@ -191,8 +191,11 @@ func describeSlowness(app string, s *spread, worst api.Slowness) api.Warning {
 	return w
 }
 
-var slowKinds = map[string]findings.Kind{api.CauseDependency: findings.SlowDependency, api.CauseCPU: findings.SlowCPU,
-	api.CauseQueue: findings.SlowQueue, api.CauseClients: findings.SlowClients, api.CauseNeighbours: findings.SlowNeighbours}
+func findSlowKind(cause string) findings.Kind {
+	kinds := map[string]findings.Kind{api.CauseDependency: findings.SlowDependency, api.CauseCPU: findings.SlowCPU,
+		api.CauseQueue: findings.SlowQueue, api.CauseClients: findings.SlowClients, api.CauseNeighbours: findings.SlowNeighbours}
+	return cmp.Or(kinds[cause], findings.Slow)
+}
 
 // ExplainHungWorkers names the dependency that an app waits for. A worker that takes one request at a time accepts nothing meanwhile.
 func ExplainHungWorkers(all []api.Warning, servers map[string]api.LocalStatus) {

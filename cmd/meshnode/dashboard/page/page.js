@@ -38,7 +38,7 @@ function trafficFigures(r) {
 
 function titleOf(f) {
   const titles = { slow: `${f.app} is slow`, failing: `${f.app} fails`, server_failed: `${f.subject} has failed`,
-    no_majority: 'The cluster has no majority', app_failed: `${f.app} does not start`, crash_loop: `${f.app} keeps crashing`,
+    no_majority: 'The cluster has no majority', app_failed: `${f.app} has failed`, crash_loop: `${f.app} keeps crashing`,
     route_failing: `${f.subject} fails`, release_worse: `The new release of ${f.app} fails` };
   return titles[f.code] ?? `${f.app || f.subject || 'The cluster'} needs attention`;
 }
@@ -124,8 +124,8 @@ function drawFailure({ failure_logs: lines = [], routes = [] }, view) {
   const route = routes.find((r) => r.route === view.route);
   const f = JSON.parse(view.failure);
   const [title, subject] = view.route ? [`${view.route}: status ${f.status} ${f.cause ?? ''} at`, `Request ${f.request_id}`] :
-    ['The output of the run until', f.cause || 'It still runs'];
-  return [el('h2', {}, `${title} ${clock(f.time, true)}`),
+    ['The output of the run of', f.cause || 'It still runs'];
+  return [el('h2', {}, `${title} ${clock(Date.parse(f.time) - (view.route ? 0 : 1000 * f.seconds), true)}`),
     el('p', { class: 'dim' }, `${subject}, worker ${f.worker ?? '?'} on ${f.node}. `, el('a', { href: link(view) }, 'Close')),
     el('pre', {}, lines.map((l) => `${uncoloured(l.text)}\n`).join('') || 'The worker has printed nothing at that moment.'),
     route && el('p', { class: 'dim' }, 'Last failures:',
@@ -190,7 +190,7 @@ function draw(data, view) {
   show('headline', drawHeadline(data, view, first));
   show('findings', drawFindings(findings.filter((f) => f !== first), view));
   show('failure', view.failure && drawFailure(data, view));
-  show('charts', drawCharts(data, view));
+  show('charts', (!data.job || data.routes) && drawCharts(data, view));
   show('tables', drawTables(data, view));
   show('events', drawEvents(data.events ?? []));
   show('logs', data.logs && [el('h2', {}, 'Logs'), el('pre', {}, data.logs.map((l) =>
