@@ -149,7 +149,7 @@ func TestAddressLeavesAServerWhosePortIsTaken(t *testing.T) {
 	owner := s.Owner(ip)
 	s.Daemon(owner.Host, `exec node -e "require('net').createServer().listen(8099, '127.0.0.1')"`).Restart()
 	lab.Eventually(t, time.Minute, func() error { return owner.Command("sh", "-c", "ss -ltn | grep -q :8099").Run() })
-	owner.Run("start", "-detach", "-n", "other", "-port", "8099", "-mode", "port", "--", "node", "-e",
-		"require('http').createServer((q, r) => r.end()).listen(process.env.PORT, '127.0.0.1')")
+	owner.Must("start", "-detach", "-n", "other", "-i", "1", "-port", "8099", "-mode", "port",
+		`node -e "require('http').createServer((q, r) => r.end()).listen(process.env.PORT, '127.0.0.1')"`)
 	s.Shows(owner, "%s on %s (eth0)", ip, s.Others(owner)[0].Name)
 }

@@ -78,7 +78,9 @@ func runFakeNode(t *testing.T, program fakeProgram, restart Restart, test func(*
 			note(cmp.Or(map[ExitCause]string{{Failed: true}: "fail", {Finished: true}: "finish"}[e.Cause], "stop"))
 		}
 		n.Supervisor = newSupervisor(o, func(p *workerProcess) (process.Process, error) {
-			note(fmt.Sprint("start", p.Slot))
+			if note(fmt.Sprint("start", p.Slot)); restart.Off {
+				p.started = p.started.Add(1) // a real run begins after the tick that has caused it
+			}
 			return &fakeProcess{program, time.Now(), make(chan process.Exit, 8)}, nil
 		}, n)
 		defer func() { n.Close(t.Context()) }()

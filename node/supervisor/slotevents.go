@@ -95,7 +95,7 @@ type reviveCommand struct {
 }
 
 func (c reviveCommand) apply(t *transition) {
-	if t.isEmpty() && (t.status.StartedAt.IsZero() || t.status.StartedAt.Before(c.since)) {
+	if t.isEmpty() && !t.status.StartedAt.After(c.since) {
 		t.status.Done = false
 		t.restartAfresh(c.reason)
 	}
