@@ -39,6 +39,12 @@ var elsewhere = map[string]string{
 	"meshnode server add root@web-1 root@web-2 root@web-3":                 "TestInterruptedAdd",
 	"meshnode server add root@web-4":                                       "TestAddAndRemove",
 	"meshnode server remove web-3":                                         "TestAddAndRemove",
+	"ssh root@web-1 meshnode isolate":                                      "TestUpgradeAndConversion",
+	"ssh root@web-2 meshnode isolate":                                      "TestUpgradeAndConversion",
+	"ssh root@web-3 meshnode isolate":                                      "TestUpgradeAndConversion",
+	"meshnode drain -yes web-2 && meshnode drain -yes web-3":               "TestUpgradeAndConversion",
+	"meshnode drain -undo web-2 && meshnode drain -undo web-3":             "TestUpgradeAndConversion",
+	"meshnode routes":                                                      "TestFailingRouteIsNamed",
 	"meshnode server upgrade":                                              "TestUpgradeAndConversion",
 
 	"MESHNODE_KEY=mk1-... meshnode server setup -join 10.0.0.1:7946": "TestTutorial",
@@ -162,13 +168,13 @@ func TestManualCommands(t *testing.T) {
 		"meshnode start ecosystem", "cd shop && meshnode start ecosystem", "meshnode rollback", "meshnode reload api && meshnode rollback")
 	next := fixture.Another(t, "meshnode-next")
 	placeholders := strings.NewReplacer("<app>", "api", "<command>", "deploy", "<binary>", next, "<path on the server>", next,
-		"reload migrate", "reload api", "reload shop", "reload api", "exec shop", "exec api", "logs -f shop", "logs -f api",
+		"reload migrate", "reload api", "stop backup", "stop api",
 		"meshnode init", "rm -f meshnode.yaml; meshnode init") // import has written one
 	run := func(line string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		sh := exec.CommandContext(ctx, "sh", "-c", line)
-		sh.Dir = dir
+		sh.Dir, sh.WaitDelay = dir, time.Second
 		sh.Env = append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir, "PATH="+bin+":"+os.Getenv("PATH"))
 		return sh.CombinedOutput()
 	}
