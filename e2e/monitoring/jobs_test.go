@@ -16,7 +16,7 @@ func TestLongJobFinishesAndIsReported(t *testing.T) {
 	c, dir := startCluster(t, 1), t.TempDir()
 	n := c.nodes[0]
 	n.Must("start", "-n", "sync", "-total", "1", "-no-autorestart", "-cron", "*/2 * * * * *", "-detach", "-cwd", dir,
-		"echo began >>runs; until [ -e go ]; do sleep 0.2; done")
+		"echo began >>runs; until [ -e go ]; do sleep 0.2; done; true")
 	suite.AwaitOutput(t, n, "sync has skipped its run", "status")
 	n.Must("upgrade", lab.Binary(t))
 	c.awaitMessage("job_skipped", 1, "started")
@@ -38,5 +38,5 @@ func TestTimeoutFailsAStep(t *testing.T) {
 	c := startCluster(t, 1)
 	p := project.New(t, c.Lab, c.nodes[0], project.Migration+", timeout: 2s")
 	p.Write("migrate.sh", "trap 'exit 0' TERM INT; sleep 1000 & wait")
-	project.ExpectText(t, p.Deploy(2), "longer than its timeout of 2s")
+	project.ExpectText(t, p.Deploy(1), "longer than its timeout of 2s")
 }
