@@ -88,3 +88,30 @@ func TestDrainClosesAnUnusedStreamOfAPeer(t *testing.T) {
 		t.Errorf("%v, want the end", err)
 	}
 }
+
+// A peer sends requests until it hears of the stop, and may not repeat a POST.
+func TestDrainAnswersARequestOfAPeerThatIsOnItsWay(t *testing.T) {
+	s := newSite(t, "a")
+	stream := connectNarrowly(t, s, "b")
+	responses := bufio.NewReader(stream)
+	ask := func() error {
+		_, _ = io.WriteString(stream, "POST / HTTP/1.1\r\nHost: shop.test\r\n"+fieldClient+": 192.0.2.1:1\r\n\r\n")
+		response, err := http.ReadResponse(responses, nil)
+		if err == nil {
+			_, err = io.Copy(io.Discard, response.Body)
+		}
+		return err
+	}
+	if err := ask(); err != nil {
+		t.Fatal(err)
+	}
+	s.e.Drain()
+	for _, shard := range s.e.shards {
+		drained := make(chan struct{})
+		shard.loop.Run(func() { close(drained) })
+		<-drained
+	}
+	if err := ask(); err != nil {
+		t.Error(err)
+	}
+}
