@@ -92,11 +92,16 @@ func TestDrainClosesAnUnusedStreamOfAPeer(t *testing.T) {
 // A peer sends requests until it hears of the stop, and may not repeat a POST.
 func TestDrainAnswersARequestOfAPeerThatIsOnItsWay(t *testing.T) {
 	s := newSite(t, "a")
+	s.worker("w", hello)
 	stream := connectNarrowly(t, s, "b")
 	responses := bufio.NewReader(stream)
 	ask := func() error {
-		_, _ = io.WriteString(stream, "POST / HTTP/1.1\r\nHost: shop.test\r\n"+fieldClient+": 192.0.2.1:1\r\n\r\n")
+		_, _ = io.WriteString(stream, "POST / HTTP/1.1\r\nHost: shop.test\r\n"+fieldClient+": 192.0.2.1:1\r\n"+
+			fieldSite+": shop\r\n\r\n")
 		response, err := http.ReadResponse(responses, nil)
+		for err == nil && response.StatusCode < 200 {
+			response, err = http.ReadResponse(responses, nil)
+		}
 		if err == nil {
 			_, err = io.Copy(io.Discard, response.Body)
 		}
