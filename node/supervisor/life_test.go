@@ -257,7 +257,6 @@ func TestVariablesOfTheApp(t *testing.T) {
 }
 
 func TestAccount(t *testing.T) {
-	t.Parallel()
 	b := newBench(t)
 	if os.Getuid() != 0 {
 		s := b.sh(1, "exit")

@@ -257,7 +257,6 @@ func TestStartErrors(t *testing.T) {
 
 // Nothing is left of a slot: no descriptor of ours, whether its starts work or fail.
 func TestDescriptorsAreGivenBack(t *testing.T) {
-	t.Parallel()
 	skipIfShort(t)
 	b := newBench(t)
 	count := func() int {

@@ -62,7 +62,7 @@ func (g *Group) awaitsMembers() bool {
 	g.mu.Lock()
 	isKilled := g.isKilled
 	g.mu.Unlock()
-	if g.WasReaped { // between two nodes, nobody has watched the group's number
+	if g.WasReaped { // while no node ran, its number may have gone to another group
 		return !isKilled && len(procfs.ListRun(g.Mark)) > 0
 	}
 	lives := g.Keeper.GroupLives(g.PID)
