@@ -23,7 +23,7 @@ type Uncaught struct {
 	Taken []string `json:"Taken"` // the node's own listeners that a worker has named as taken.
 	Seen  bool     `json:"Seen"`  // no worker has met another one yet, and nothing was done.
 	Alone bool     `json:"Alone"` // its workers ignore PORT, so that one can run.
-	Slot  int      `json:"Slot"`  // that one's.
+	Slot  int      `json:"Slot"`  // of that single worker.
 }
 
 // Wanted returns the addresses that the app's workers bind by themselves, or have tried to bind.

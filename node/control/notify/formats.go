@@ -40,7 +40,7 @@ func detectFormat(to *url.URL) string {
 
 type object = map[string]any
 
-// encodeMessage returns the body, and sets its headers. What an app has printed neither mentions anybody nor becomes a link with another
+// encodeMessage returns the body, and sets its headers. What an app has printed neither mentions a user nor becomes a link with another
 // text.
 func encodeMessage(format string, c Change, header http.Header) ([]byte, error) {
 	text := "Resolved, " + c.Text

@@ -49,7 +49,7 @@ func New(o Options) *Manager {
 	return &Manager{o: o}
 }
 
-// Begin tells the manager what the supervisor has found. With apps of the node's former process, that one's decision holds. Only their
+// Begin tells the manager what the supervisor has found. With apps of the node's former process, the old decision holds. Only their
 // restarts may come before it.
 func (m *Manager) Begin(groups *cgroup.Groups, hasAdopted bool) {
 	if m == nil {

@@ -67,7 +67,7 @@ func (d *Folder) Copy(name string, into *Folder, as string) error {
 	return nil // sockets, pipes and devices hold no data
 }
 
-// makeOwnedLink never has a link of root in a user's folder, who could move it away before it becomes his.
+// makeOwnedLink never has a link of root in a user's folder: the user could move it away before its owner changes.
 func (d *Folder) makeOwnedLink(to, name string, owner, group int) error {
 	var as *User
 	if st, err := d.Stat("."); err == nil && owner > 0 && int(st.Uid) == owner {

@@ -18,7 +18,7 @@ type Verdict struct {
 	Unfit      string // why it gets no connections
 	LastResort bool   // it gets them while no other worker is healthy
 	Replace    string // why it is to be replaced
-	IsUrgent   bool   // it serves nobody, and its connections may be stuck
+	IsUrgent   bool   // it serves no client, and its connections may be stuck
 }
 
 // Candidate is a ready worker.
