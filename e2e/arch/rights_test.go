@@ -32,6 +32,7 @@ var ownGround = map[string]string{
 	"node/dataplane/paths.go":             "within User.Do",
 	"node/workers/delivery/retire.go":     "folders of releases, whose parents are the node's",
 	"node/workers/delivery/leftover.go":   "a folder of the data folder that no worker may enter",
+	"node/workers/delivery/disks.go":      "a folder of the data folder that no worker may enter",
 	"node/workers/delivery/usage.go":      "a folder of the data folder that no worker may enter",
 	"node/workers/delivery/place.go":      "the folder that all shared paths are in",
 	"node/workers/delivery/parcel.go":     "the folder that all releases of a project are in",

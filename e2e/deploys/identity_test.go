@@ -66,6 +66,22 @@ func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
 	expectSite(shop, "shop.test", "/", "4 shop")
 }
 
+func TestReplacedAppDoesNotTakeItsSiteBack(t *testing.T) {
+	p, _ := newProject(t, 1, shopApp)
+	cloneOf(p, "shop", siteOf("front", "shop.test", "")).Release("1", 0, "-settle", "0")
+	renamed := cloneOf(p, "shop", siteOf("web", "shop.test", ""))
+	project.ExpectText(t, renamed.Release("2", 0, "-settle", "0"), "meshnode delete shop/front")
+	project.ExpectText(t, p.N.Must("reload", "all"), "front stays stopped")
+	p.N.Must("reload", "front", "-settle", "0")
+	expectSite(renamed, "shop.test", "/", "2")
+
+	p.N.Must("delete", "shop/front")
+	expectCode(t, p.N.Run("rollback", "shop"), 1, "front was deleted")
+	expectSite(renamed, "shop.test", "/", "2")
+	second := cloneOf(p, "shop", siteOf("zeta", "shop.test", ""))
+	project.ExpectText(t, second.Release("3", 0, "-settle", "0", "-project", "copy"), "meshnode stop shop/web")
+}
+
 // The last release puts a second repository with a step of the same name into the first one's project.
 func TestMergedProjectsAreSplit(t *testing.T) {
 	lab.Beside(t)

@@ -79,6 +79,24 @@ func TestWhatRunsIsWhatTheSourcesSay(t *testing.T) {
 	m.expectPage(l, "/", "3,dep,production,1.2.3")
 }
 
+func TestCloneIsBuiltAfterABuiltFolderWasSent(t *testing.T) {
+	m, l, _ := newClone(t, 1, `"scripts": {"build": "mkdir -p dist && echo built >dist/page", "start": "node server.js"}`)
+	m.Write("server.js", answers("require('fs').readFileSync('dist/page')"))
+	m.expect(commitAll+"npm run build; "+deployFast+"-i 1 -host shop.test -tls off", 0)
+	m.expect("rm -r dist; "+deployFast, 0, "nothing is built here")
+	m.expectPage(l, "/", "built")
+}
+
+func TestBuildThatMigratesGetsNoSecretUnasked(t *testing.T) {
+	m, _, _ := newClone(t, 1, `"scripts": {"build": "echo migrate && mkdir -p dist && cp server.js dist", "start": "node dist/server.js"}`)
+	m.Write("server.js", answers("'web'"))
+	const deploy = "DB=postgres://db/shop " + deployFast + "-secret-env DB "
+	m.expect(commitAll+"npm run build; "+deploy+"-i 1 -host shop.test -tls off", 0)
+	m.expect("rm -r dist; "+deploy, 1, "-build-on server")
+	m.expect(deploy+"-build-on server -stage preview", 2, "the same DB", "-same-secrets")
+	m.expect(deploy+"-build-on server -stage preview -same-secrets", 0)
+}
+
 func TestStaticSiteHasOnlyItsOutput(t *testing.T) {
 	m, l, _ := newClone(t, 1, `"devDependencies": {"vite": "file:vite-1.0.0.tgz"}, "scripts": {"start": "vite", "build": "vite build"}`)
 	m.addPackage("vite", "require('crypto').createHash('md4'); const fs = require('fs'); fs.mkdirSync('dist', { recursive: true }); "+
@@ -100,13 +118,15 @@ func TestProcfileAndProgramsOfPackages(t *testing.T) {
 	m.Write("web.js", answers("'web'"))
 	m.Write("worker.js", "console.log('working with', process.env.TOKEN); setInterval(() => {}, 1e3)")
 	m.Write("Procfile", "release: migrate up\nweb: node web.js\n")
-	const first = "TOKEN=t0ken " + deployFast + "-i 1 -host shop.test -tls off -secret-env TOKEN"
+	const first = "TOKEN=t0ken " + deployFast + "-i 1 -host shop.test -tls off -secret-env TOKEN -shared uploads"
 	m.expect("sed -i 's/migrate up/node -e fails/' Procfile; ! "+first, 0, "fails is not defined")
 	m.expect("sed -i 's/node -e fails/migrate up/' Procfile; "+first, 0, "shop-release: release 2 has run")
 	m.expectPage(l, "/", "web")
 	m.expect("echo 'worker: node worker.js' >>Procfile; "+deployFast, 0, "shop-worker")
 	m.expect("meshnode logs -nostream shop-release shop-worker", 0, "migrated with t0ken", "working with t0ken")
+	m.expect("meshnode describe shop-worker", 0, "uploads")
 	m.expect("meshnode init -yaml; meshnode validate", 0, "3 apps: shop-release, shop, shop-worker")
+	m.expect("rm meshnode.yaml; sed -i /worker/d Procfile; "+deployFast, 0, "meshnode delete shop-worker")
 }
 
 func TestReleaseGetsTheNodeThatItAsksFor(t *testing.T) {

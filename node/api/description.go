@@ -16,10 +16,11 @@ type Description struct {
 	Exits     []Exit        `json:"exits"`             // recent exits on all nodes, newest first
 	Listeners []Listener    `json:"listeners"`         // sorted by node, then address
 	Warnings  []Warning     `json:"warnings,omitempty"`
-	From      string        `json:"from,omitempty"`     // the repository or folder that it was deployed from, if known
-	Start     bool          `json:"start,omitempty"`    // it runs what the project's package.json starts
-	Kind      string        `json:"kind,omitempty"`     // the kind of project, if that has decided what runs
-	BuildOn   string        `json:"build_on,omitempty"` // `server` or `here`, as -build-on has said; `auto` if a server had to build
+	From      string        `json:"from,omitempty"`       // the repository or folder that it was deployed from, if known
+	Start     bool          `json:"start,omitempty"`      // it runs what the project's package.json starts
+	Kind      string        `json:"kind,omitempty"`       // the kind of project, if that has decided what runs
+	BuildOn   string        `json:"build_on,omitempty"`   // `server` or `here`, as -build-on has said; `auto` if a server had to build
+	HasOutput bool          `json:"has_output,omitempty"` // the deployed folder contained the output of a build
 }
 
 // IsFrom reports whether the app may have been deployed from there. A former release of meshnode did not note it.

@@ -23,15 +23,16 @@ const formVersion = 1
 
 // Root names the chunks of an index. Its own name stands for the bundle.
 type Root struct {
-	Version int      `json:"version"`
-	Index   []Name   `json:"index"`
-	Files   int      `json:"files"` // Files is the number of files, without folders and links.
-	Bytes   int64    `json:"bytes"` // Bytes is the size of them all.
-	Native  []Native `json:"native,omitempty"`
-	From    string   `json:"from,omitempty"`     // From names the repository or folder that was packed.
-	Start   bool     `json:"start,omitempty"`    // Start: what runs is what the package.json in it starts.
-	Kind    string   `json:"kind,omitempty"`     // Kind is the kind of project that has decided what runs; empty if the operator has.
-	BuildOn string   `json:"build_on,omitempty"` // BuildOn is where the operator wants it built, for the next deploy to go by.
+	Version   int      `json:"version"`
+	Index     []Name   `json:"index"`
+	Files     int      `json:"files"` // Files is the number of files, without folders and links.
+	Bytes     int64    `json:"bytes"` // Bytes is the size of them all.
+	Native    []Native `json:"native,omitempty"`
+	From      string   `json:"from,omitempty"`       // From names the repository or folder that was packed.
+	Start     bool     `json:"start,omitempty"`      // Start: what runs is what the package.json in it starts.
+	Kind      string   `json:"kind,omitempty"`       // Kind is the kind of project that has decided what runs; empty if the operator has.
+	BuildOn   string   `json:"build_on,omitempty"`   // BuildOn is where the operator wants it built, for the next deploy to go by.
+	HasOutput bool     `json:"has_output,omitempty"` // the files include the output of a build
 }
 
 // Index says what is in a bundle.

@@ -27,14 +27,15 @@ const (
 
 // Source is what is to be packed.
 type Source struct {
-	Dir     string
-	Start   bool     // Start: its package.json says what runs.
-	From    string   // From names the project, wherever Dir is on a machine; empty = not known.
-	Ignore  []string // Ignore holds lines as in IgnoreFile.
-	Secrets []string // Secrets are absolute paths of files that are known to hold secrets. Pack looks for more, and leaves all out.
-	Node    string   // Node is the version of Node.js that its modules were installed with, such as 20.11.1; empty = not known.
-	BuildOn string   // BuildOn goes into the Root.
-	Kind    string   // Kind goes into the Root.
+	Dir       string
+	Start     bool     // Start: its package.json says what runs.
+	From      string   // From names the project, wherever Dir is on a machine; empty = not known.
+	Ignore    []string // Ignore holds lines as in IgnoreFile.
+	Secrets   []string // Secrets are absolute paths of files that are known to hold secrets. Pack looks for more, and leaves all out.
+	Node      string   // Node is the version of Node.js that its modules were installed with, such as 20.11.1; empty = not known.
+	BuildOn   string   // BuildOn goes into the Root.
+	HasOutput bool     // copied to the Root
+	Kind      string   // Kind goes into the Root.
 	// Screened says that files with secrets were left out before, so those that are there are meant to be.
 	Screened bool
 	// Accept may refuse the folder for its machine code, before anything is handed on; nil = it is taken.
@@ -76,7 +77,8 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	if f.bytes == 0 {
 		return Result{}, fmt.Errorf("there are no files in %s", f.dir)
 	}
-	root := Root{Version: formVersion, From: s.From, Start: s.Start, Kind: s.Kind, BuildOn: s.BuildOn, Native: nativeIn(f, s.Node)}
+	root := Root{Version: formVersion, From: s.From, Start: s.Start, Kind: s.Kind, BuildOn: s.BuildOn, HasOutput: s.HasOutput,
+		Native: nativeIn(f, s.Node)}
 	if s.Accept != nil {
 		if err := s.Accept(root.Native); err != nil {
 			return Result{}, err

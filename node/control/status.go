@@ -255,7 +255,7 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 	all := c.gather(ctx, api.Only(app))
 	d := api.Description{App: c.cluster.State().Apps.Named(app), Status: c.appStatus(app, all, workersByApp(all)[app])}
 	root := c.o.Workers.Files.RootOf(ctx, d.App.Bundle)
-	d.From, d.Start, d.BuildOn, d.Kind = root.From, root.Start, root.BuildOn, root.Kind
+	d.From, d.Start, d.BuildOn, d.Kind, d.HasOutput = root.From, root.Start, root.BuildOn, root.Kind, root.HasOutput
 	if past, ok := c.cluster.State().Past(app, d.App.Newest); ok && d.App.Newest > d.App.Release {
 		d.Refused = refusalOf(past, d.App.Release)
 	}

@@ -29,8 +29,7 @@ func (c *apps) checkStageSecrets(d spec.Deployment, state *spec.Cluster) error {
 				continue
 			}
 			if names := c.keys.CommonSecrets(*item.Want, *other); len(names) > 0 {
-				return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets (an "+
-					"older meshnode lacks that flag)",
+				return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
 					"%s would run with the same %s as %s in production, so nothing was changed", item.App, strings.Join(names, ", "),
 					other.Name)
 			}

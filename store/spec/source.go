@@ -80,17 +80,25 @@ func (o Origins) Folders() Origins {
 }
 
 // Shares reports whether two lists have an origin in common. A repository's host does not count, because ssh lets users give it any name.
-func (o Origins) Shares(other Origins) bool {
-	return o.matches(other, func(origin string) string {
-		if isFolder(origin) {
-			return origin
-		}
-		_, name, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(origin, "/")), "/")
-		if port, rest, _ := strings.Cut(name, "/"); strings.Trim(port, "0123456789") == "" && rest != "" {
-			return rest
-		}
-		return cmp.Or(name, origin)
-	})
+func (o Origins) Shares(other Origins) bool { return o.matches(other, trimHost) }
+
+func trimHost(origin string) string {
+	if isFolder(origin) {
+		return origin
+	}
+	_, name, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(origin, "/")), "/")
+	if port, rest, _ := strings.Cut(name, "/"); strings.Trim(port, "0123456789") == "" && rest != "" {
+		return rest
+	}
+	return cmp.Or(name, origin)
+}
+
+// mayBeFork compares all of two paths but the owner, because an origin can end in a subfolder such as apps/web. One of the two may
+// have further groups in front.
+func mayBeFork(a, b string) bool {
+	a, b = trimHost(a), trimHost(b)
+	endsLike := func(x, y string) bool { return strings.HasSuffix("/"+x, "/"+y[strings.IndexByte(y, '/')+1:]) }
+	return endsLike(a, b) || endsLike(b, a)
 }
 
 // SharesName reports whether two lists have origins with the same last name, as a fork or a fresh clone has.
@@ -101,7 +109,9 @@ func (o Origins) SharesName(other Origins) bool {
 // IsOtherRepository reports whether both lists have repositories, and those have different names.
 func (o Origins) IsOtherRepository(other Origins) bool {
 	mine, theirs := o.Repositories(), other.Repositories()
-	return len(mine) > 0 && len(theirs) > 0 && !mine.SharesName(theirs)
+	return len(mine) > 0 && len(theirs) > 0 && !slices.ContainsFunc(mine, func(a string) bool {
+		return slices.ContainsFunc(theirs, func(b string) bool { return mayBeFork(a, b) })
+	})
 }
 
 func (o Origins) matches(other Origins, key func(string) string) bool {

@@ -154,6 +154,9 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 			}
 		}
 	case f.server.hasWork(p):
+		if err := f.checkStageBuild(ctx, client, p, apps); err != nil {
+			return err
+		}
 		made, err := f.server.run(ctx, c, client, apps, p.Have)
 		if err != nil {
 			return err

@@ -125,7 +125,14 @@ func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, f
 	known, err := client.Apps(ctx, apps)
 	return slices.DeleteFunc(apps, func(name string) bool {
 		isNamed := func(word string) bool { return spec.AnswersTo(known[name].ProjectName(), name, word) }
-		return !known[name].Step.IsZero() && !slices.ContainsFunc(words, isNamed)
+		if slices.ContainsFunc(words, isNamed) {
+			return false
+		}
+		successor := findSuccessor(known[name], known)
+		if successor != "" {
+			c.say("%s stays stopped, because %s has replaced it", name, successor)
+		}
+		return successor != "" || !known[name].Step.IsZero()
 	}), err
 }
 

@@ -28,6 +28,9 @@ func (f *deployFlags) checkCurrent(ctx context.Context, c *console, p *project.P
 		if p.Unbuilt, f.server.here, f.server.hereDir = true, p.InstallAndBuild(install), p.Root; install {
 			p.WarnOfLockFiles()
 		}
+	case f.server.place == "" && f.server.guarded && f.server.mayUseDatabase(p):
+		return usagef("%s, and the build may run tests or migrations; use -build-on here, or -build-on server to give it the app's secrets",
+			why)
 	default:
 		c.say("%s, so a server installs and builds", why)
 		warnOfShellVariables(c, p)
@@ -59,14 +62,16 @@ func (f *deployFlags) findOutdated(ctx context.Context, c *console, p *project.P
 	})
 	output := p.CheckOutput(ctx, c.environ, wasSent)
 	stale, found := cmp.Or(output.Stale, findOtherVariables(c, p, output, wasSent)), !output.Time.IsZero()
+	f.server.hasOutput = found || missing != ""
 	switch {
 	case missing != "":
 		return cmp.Or(modules, "there is no "+strings.TrimPrefix(missing, p.Root+"/")+" here"), install
 	case stale != "":
 		return stale, install
-	case found && (p.IsStatic() || absent && wasSent):
+	case found && absent && (p.IsStatic() || wasSent):
 		return "", false
-	case !found && !wasSent:
+	case !found && (!wasSent || f.server.hadOutput):
+		f.server.hasOutput = true
 		return cmp.Or(modules, "nothing is built here"), install
 	}
 	return modules, install

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/identity"
+	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -135,11 +136,13 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it runs on these files already; for new processes: meshnode reload",
 			done: func(o rollout.Outcome) string {
 				if c := plan.Find(o.App); c.Want.Stopped && c.Before.Name != "" && !c.Before.Stopped {
-					return o.App + ": is replaced and stopped; once you need no rollback: meshnode delete " + api.Word(o.App)
+					return o.App + ": is replaced and stopped; once you need no rollback: meshnode delete " +
+						quoteFullName(f.id.Project, o.App)
 				}
 				return o.Text()
 			}})
 		if err == nil && !f.detach {
+			f.id.warnOfSharedHosts(c, apps)
 			sayKeptAssets(ctx, c, client, p, apps)
 			warnOfFailedRequests(ctx, c, client, plan)
 			f.adviseDNS(ctx, c, client, plan)
@@ -193,7 +196,7 @@ func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.C
 	if !o.StopsRenamed {
 		left.Renamed = nil
 	}
-	if p.File != "" && f.file.only == "" {
+	if (p.File != "" || p.Kind == kinds.Procfile) && f.file.only == "" {
 		for _, name := range identity.ListLeftApps(left, f.id.cluster) {
 			c.say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", name,
 				api.Word(name))

@@ -209,3 +209,37 @@ func (f *fileFlags) resolveFile(ctx context.Context, c *console, client *api.Cli
 	}
 	return words, nil
 }
+
+// findSuccessor returns the running app of the same project that has taken over a stopped app's host or port, or "".
+func findSuccessor(app spec.App, all api.Apps) string {
+	if !app.Stopped || app.ProjectName() == "" {
+		return ""
+	}
+	for _, other := range all {
+		if !other.Stopped && other.ProjectName() == app.ProjectName() && identity.ShareAddress(api.OutlineOf(app), api.OutlineOf(other)) {
+			return other.Name
+		}
+	}
+	return ""
+}
+
+// warnOfSharedHosts names the running apps of other projects that have one of the deployed hosts. The cluster allows that for two
+// copies of the same code, so that one can take over from the other.
+func (id folderProject) warnOfSharedHosts(c *console, apps []spec.App) {
+	for _, app := range apps {
+		own := api.OutlineOf(app)
+		for _, p := range id.cluster.Projects {
+			for _, other := range p.Apps {
+				if p.Name != id.Project && other.Name != app.Name && !other.Stopped && len(own.Sites) > 0 && identity.ShareAddress(own, other) {
+					c.say("warning: %s has the same host and may keep its requests; to hand them to %s: meshnode stop %s", other.Name, app.Name,
+						quoteFullName(p.Name, other.Name))
+				}
+			}
+		}
+	}
+}
+
+// quoteFullName returns a name for a suggested command, which works even if another project has an app of the same short name.
+func quoteFullName(project, app string) string {
+	return api.Word(spec.QualifiedName(project, spec.ShortName(project, app)))
+}

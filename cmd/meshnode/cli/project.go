@@ -183,7 +183,7 @@ func (f *deployFlags) ofScript(ctx context.Context, c *console, client *api.Clie
 	}
 	name, known := f.id.NameOf(appfile.StagedName(name, f.file.cluster.Stage)), old.Name != ""
 	if known {
-		f.server.recall(old, from.BuildOn)
+		f.server.recall(old, from)
 	}
 	recipe, err := f.chooseScript(ctx, c, client, p, scriptChoice{m, input{args: []string{word}, after: in.after}, old, from})
 	if err != nil {

@@ -173,6 +173,9 @@ func (f *deployFlags) addProcesses(ctx context.Context, c *console, client *api.
 		}
 		app.Env, app.Process.SecretEnv = maps.Clone(web.Env), maps.Clone(web.Process.SecretEnv)
 		app.Process.User, app.Process.Group = web.Process.User, web.Process.Group
+		if !known && !process.IsStep() { // steps get them from ShareWithSteps
+			app.Bundle.SharedPaths = slices.Clone(web.Bundle.SharedPaths)
+		}
 		if app, _ = appfile.KeepOverrides(app, old); process.IsStep() {
 			p.Apps = slices.Insert(p.Apps, 0, app)
 		} else {

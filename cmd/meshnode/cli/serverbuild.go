@@ -43,6 +43,8 @@ type serverBuild struct {
 	here      string   // the line that installs and builds on this machine, if the folder needs that
 	hereDir   string   // where that line runs
 	variables []string // for a build on this machine that runs before the apps are known
+	// hasOutput says that this release contains the output of a build, and hadOutput that the last one did.
+	hasOutput, hadOutput bool
 	// What the release needs beside the project's files.
 	nodeRanges, tools, outputs []string
 	allCurrent                 bool         // all servers find what a build adds to a release
@@ -64,6 +66,10 @@ func (b *serverBuild) describe(ctx context.Context, client *api.Client) (api.Bui
 // hasWork reports whether a server builds the project, or adds programs to it.
 func (b *serverBuild) hasWork(p *project.Project) bool {
 	return p.OnServer || len(b.nodeRanges)+len(b.tools) > 0
+}
+
+func (b *serverBuild) mayUseDatabase(p *project.Project) bool {
+	return !project.OnlyBuilds(path.Join(p.Root, p.Within), cmp.Or(b.command, "npm run build"))
 }
 
 // findRuntimes notes the Node.js and the tools that the server has to add. local is the version that has installed this machine's packages.
@@ -115,19 +121,19 @@ func (b *serverBuild) declareFlags(fs *flag.FlagSet) {
 // recallPlace takes -build-on from the last deploy of one of the apps, unless it is known.
 func (b *serverBuild) recallPlace(ctx context.Context, client *api.Client, apps []string) {
 	for _, name := range apps {
-		if b.place != "" {
+		if b.place != "" && (b.place != buildHere || b.hadOutput) {
 			return
 		}
 		if d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name); err == nil && !d.App.Bundle.IsZero() {
-			b.recall(d.App, d.BuildOn)
+			b.recall(d.App, d)
 		}
 	}
 }
 
 // recall takes what the release of an app has noted. Without a note, the place stays open for the project's other apps.
-func (b *serverBuild) recall(app spec.App, noted string) {
-	if b.place == "" {
-		b.place, b.guarded = noted, b.guarded || len(app.Process.SecretEnv) > 0
+func (b *serverBuild) recall(app spec.App, noted api.Description) {
+	if b.hadOutput = b.hadOutput || noted.HasOutput; b.place == "" {
+		b.place, b.guarded = noted.BuildOn, b.guarded || len(app.Process.SecretEnv) > 0
 	}
 }
 
@@ -203,7 +209,7 @@ func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, a
 	case b.forced && api.ReasonOf(err) == api.ReasonNoNPM:
 		return made, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && ctx.Err() == nil:
-		return made, fmt.Errorf("the build has not ended, so nothing was deployed: %w", err)
+		return made, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
 	case err != nil && b.outdated && ctx.Err() == nil:
 		return made, fmt.Errorf("%w. To build on this machine: -build-on here", err)
 	case err != nil:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
@@ -71,6 +72,20 @@ func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app s
 	}
 }
 
+// checkStageBuild refuses a stage's build that could migrate the production database. The server checks steps only after the build.
+func (f *deployFlags) checkStageBuild(ctx context.Context, client *api.Client, p *project.Project, apps []spec.App) error {
+	stage, main := f.file.cluster.Stage, apps[slices.Index(spec.NamesOf(apps), project.MainApp(apps))]
+	if stage == "" || *f.allowProductionSecrets || !p.OnServer || !f.server.mayUseDatabase(p) {
+		return nil
+	}
+	same, err := api.Ask(ctx, client, api.OpKept, api.KeptRequest{Values: main.Process.SecretEnv}, f.id.originalOf(main.Name, stage))
+	if len(same.Names) > 0 {
+		return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
+			"the build of %s would run with the same %s as production, so nothing was changed", main.Name, strings.Join(same.Names, ", "))
+	}
+	return err
+}
+
 func declareProductionSecrets(fs *flag.FlagSet) *bool {
-	return fs.Bool("same-secrets", false, "let a stage's step run with secrets that production has too")
+	return fs.Bool("same-secrets", false, "let a stage's step or build run with secrets that production has too")
 }

@@ -62,7 +62,7 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Uploader, p *project.Project,
 	build string) (bundle.Result, error) {
 	from := bundle.Source{Start: p.Follows, Kind: p.Kind, BuildOn: f.server.remembered(), Secrets: p.Secrets, Keep: up.Keep,
-		Missing: up.Missing}
+		Missing: up.Missing, HasOutput: f.server.hasOutput && f.id.cluster.Recording}
 	if p.OnServer {
 		if f.server.plan = p.PlanServerBuild(build); checkRoot(c, p.Root) != nil {
 			return bundle.Result{}, checkRoot(c, p.Root)

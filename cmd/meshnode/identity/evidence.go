@@ -3,6 +3,7 @@ package identity
 import (
 	"slices"
 
+	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -56,6 +57,12 @@ func (c Claim) weigh(p api.Project) (e evidence) {
 // lists reports whether the folder has an app of a project.
 func (c Claim) lists(p api.Project, a api.Outline) bool {
 	return slices.Contains(c.AllNames, a.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, a.Name))
+}
+
+// ShareAddress reports whether two apps have a site or a port in common.
+func ShareAddress(a, b api.Outline) bool {
+	same, _ := compareAddresses([]api.Outline{a}, []api.Outline{b})
+	return same
 }
 
 // compareAddresses reports whether two groups of apps have a site or port in common, or have only different ones of the same kind.
@@ -154,8 +161,9 @@ func judgeOtherCode(e evidence) verdict {
 func (c Claim) judgeRenamed(p api.Project) verdict {
 	sameProgram := false // as one app file has for each of several customers
 	for _, former := range c.findRenamed(p) {
+		sameAddress, _ := compareAddresses(c.Apps, []api.Outline{former})
 		if former.Kind == "" || !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Kind == "" }) {
-			if sameProgram = true; len(former.Sites)+len(former.Ports) > 0 {
+			if sameProgram = true; sameAddress && (!p.Recorded || p.Source.File == spec.NoFile || c.Source.File == p.Source.File) {
 				return isSame
 			}
 		}
@@ -191,8 +199,9 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 		return nil
 	}
 	replaces := func(app, old api.Outline) bool {
-		same, _ := compareAddresses([]api.Outline{app}, []api.Outline{old})
-		hasAddress := len(app.Sites)+len(app.Ports)+len(old.Sites)+len(old.Ports) > 0
+		same := ShareAddress(app, old)
+		wasNotInFile := old.HostsByFlag || slices.Equal(old.Ports, []string{":" + project.DefaultPort})
+		hasAddress := len(app.Sites)+len(app.Ports) > 0 || len(old.Sites)+len(old.Ports) > 0 && !wasNotInFile
 		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { // a rename that was taken back has left its app stopped
 			return spec.AnswersTo(p.Name, a.Name, app.Name) && (!a.Stopped || old.Stopped)
 		})

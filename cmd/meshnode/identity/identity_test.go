@@ -94,6 +94,11 @@ func TestFoldersThatLookAlike(t *testing.T) {
 	}
 	otherFile, otherBot := claimOf(repository, "shop", blog), claimOf(repository, "shop", "globex")
 	otherFile.Source.File, otherBot.Apps[0].Program = "blog.yaml", "acme"
+	testCopy, renamed := claimOf(repository, "shop", "copy@shop.test"), claimOf(repository, "shop", "store")
+	testCopy.Source.File, renamed.Apps[0].Program = "test.yaml", "web"
+	confirmed := renamed
+	confirmed.Name, confirmed.ByFlag = "shop", true
+	hostByFlag := project(repository, "shop", "web@shop.test", true, func(apps []api.Outline) { apps[0].HostsByFlag = true })
 	for name, c := range map[string]struct {
 		project api.Project
 		claim   Claim
@@ -101,8 +106,13 @@ func TestFoldersThatLookAlike(t *testing.T) {
 	}{
 		"one folder of CI, before the record": {project("/ci", "", shop, false, nil), claimOf("/ci", "blog", blog), "may be this one"},
 		"one folder of CI, without packages":  {project("/ci", "", shop, true, nil), claimOf("/ci", "", blog), "may be this one"},
-		"a second app file":                   {project(repository, "shop", shop, true, nil), otherFile, "may be this one"},
-		"one program for two customers":       {project(repository, "shop", "acme", true, nil), otherBot, "may be this one"},
+		"a second file with the same address": {project(repository, "shop", shop, true, nil), testCopy, "may be this one"},
+		"a rename without the flag's host":    {hostByFlag, renamed, "may be this one"},
+		"that rename with -project":           {hostByFlag, confirmed, "map[store:web]"},
+		"one subfolder of two repositories": {project("git.test/team/shop/api", "api", shop, true, nil),
+			claimOf("git.test/team/blog/api", "api", shop), "may be this one"},
+		"a second app file":             {project(repository, "shop", shop, true, nil), otherFile, "may be this one"},
+		"one program for two customers": {project(repository, "shop", "acme", true, nil), otherBot, "may be this one"},
 		"a renamed repository without a host": {project(repository, "", "bot", false, nil), claimOf("git.test/team/bot /ci", "", "bot"),
 			"may be this one"},
 		"a new folder and a new host": {project("/ci/1", "", shop, false, nil), claimOf("/ci/2", "", blog), "may be this one"},

@@ -13,12 +13,15 @@ type row struct {
 	read func(folder) (Recipe, error)
 }
 
+// Procfile is the only kind that can have several apps.
+const Procfile = "Procfile"
+
 const mainFile = "main file"
 
 // table lists the kinds. The first that fits counts.
 func table() []row {
 	return []row{
-		{"Procfile", "its line `web`", "that line; `release` as a step before it; each other line as one worker", false, readProcfile},
+		{Procfile, "its line `web`", "that line; `release` as a step before it; each other line as one worker", false, readProcfile},
 		{"Next.js", "`next`", "`next start`; with `output: 'export'` the files in `out`; in a standalone folder `server.js`", true,
 			readNext},
 		{"Nuxt", "`nuxt`", "`.output/server/index.mjs`; after `nuxt generate` the files in `.output/public`", true, readNuxt},

@@ -119,6 +119,11 @@ func (s *folderScan) walk() {
 	for _, name := range s.git("ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory") {
 		s.ignored[strings.TrimSuffix(name, "/")] = true
 	}
+	for _, name := range listLockFiles(s.dir) { // a static site has its packages only in its output
+		if info, err := os.Stat(filepath.Join(s.dir, name)); err == nil && s.IsStatic() {
+			s.sources["."] = newer(s.sources["."], dated{filepath.Join(s.dir, name), info.ModTime()})
+		}
+	}
 	needed, scopes := s.ListNeeded(), map[string]string{".": "."}
 	_ = fs.WalkDir(os.DirFS(s.dir), ".", func(rel string, entry fs.DirEntry, err error) error {
 		if err != nil || rel == "." {
@@ -149,7 +154,8 @@ func (s *folderScan) walk() {
 
 // addSource also takes a folder, whose time shows that a file was removed.
 func (s *folderScan) addSource(scope, rel string, entry fs.DirEntry) {
-	isCopy := s.wasSent && !s.tracked["."] && (copiedFolder.MatchString(rel) || path.Dir(rel) == "." && path.Ext(rel) == ".js")
+	isCopy := s.wasSent && !s.tracked["."] && !s.IsStatic() &&
+		(copiedFolder.MatchString(rel) || path.Dir(rel) == "." && path.Ext(rel) == ".js")
 	if info, err := entry.Info(); err == nil && !isCopy && (s.tracked[rel] || likelySource.MatchString(rel)) {
 		s.isSource[rel], s.sources[scope] = true, newer(s.sources[scope], dated{filepath.Join(s.dir, rel), info.ModTime()})
 	}

@@ -105,3 +105,14 @@ func TestVersionsOfNode(t *testing.T) {
 		}
 	}
 }
+
+func TestEverythingIsASourceOfAStaticSite(t *testing.T) {
+	for _, changed := range []string{"package-lock.json", "public/logo.png", "main.js"} {
+		p := Project{Root: t.TempDir()}
+		fill(t, p.Root, map[string]string{"package.json": "{}", "dist/a.js": "", changed: ""})
+		setAge(t, filepath.Join(p.Root, changed), -time.Hour)
+		if got := p.CheckOutput(t.Context(), os.Environ(), true).Stale; got != changed+" is newer than dist" {
+			t.Errorf("%s: got %q", changed, got)
+		}
+	}
+}

@@ -79,8 +79,8 @@ func (w *Writer) Note(format string, args ...any) {
 	}
 }
 
-// lack records something that was asked for and is not in the snapshot.
-func (w *Writer) lack(what string) {
+// AddMissing records something that was asked for and is not in the snapshot.
+func (w *Writer) AddMissing(what string) {
 	if len(w.Summary.Missing) < maxNotes {
 		w.Summary.Missing = append(w.Summary.Missing, what)
 	}
@@ -122,7 +122,7 @@ func (w *Writer) Append(other io.Reader) error {
 		w.Note("%s", note)
 	}
 	for _, gap := range summary.Missing {
-		w.lack(gap)
+		w.AddMissing(gap)
 	}
 	return err
 }

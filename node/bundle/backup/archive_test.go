@@ -15,10 +15,10 @@ func TestNotesOfAPeerAreKeptUpToALimit(t *testing.T) {
 	peer, asked := NewWriter(&part), NewWriter(io.Discard)
 	for range maxNotes {
 		peer.Note("%s", "100%")
-		peer.lack("theirs")
+		peer.AddMissing("theirs")
 	}
 	asked.Note("mine")
-	asked.lack("mine")
+	asked.AddMissing("mine")
 	must(t, peer.Close(), asked.Append(&part))
 	if s := asked.Summary; len(s.Notes) != maxNotes || len(s.Missing) != maxNotes || s.Notes[1] != "100%" {
 		t.Errorf("got %d notes and %d gaps, want %d of each, unchanged", len(s.Notes), len(s.Missing), maxNotes)

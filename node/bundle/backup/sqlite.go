@@ -46,7 +46,7 @@ func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, name string, h *
 		err = t.copyLocked(in, db, name, copies)
 	}
 	if err != nil {
-		t.lack(fmt.Sprintf("a safe copy of %s, which is saved as a plain file and may be damaged: %v", h.Name, err))
+		t.AddMissing(fmt.Sprintf("a safe copy of %s, which is saved as a plain file and may be damaged: %v", h.Name, err))
 		return t.addFile(db, h)
 	}
 	for _, end := range []string{"", "-journal", "-shm", "-wal"} {

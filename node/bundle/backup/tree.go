@@ -46,7 +46,7 @@ func (w *Writer) AddTree(tree Tree, name string) error {
 	if _, absent := rights.Lstat(tree.Dir); errors.Is(absent, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		w.lack(fmt.Sprintf("%s: %v", name, err))
+		w.AddMissing(fmt.Sprintf("%s: %v", name, err))
 		return nil
 	}
 	defer in.Close()
@@ -98,7 +98,7 @@ func (t treeWriter) addFolder(in *rights.Folder, name string) error {
 		if t.err != nil {
 			return t.err
 		} else if failed != nil {
-			t.lack(fmt.Sprintf("%s/%s: %v", name, entry, failed))
+			t.AddMissing(fmt.Sprintf("%s/%s: %v", name, entry, failed))
 		}
 	}
 	return err
@@ -158,7 +158,7 @@ func (t treeWriter) addRegular(in *rights.Folder, entry, name string, added map[
 	case !IsSQLite(file):
 		return t.addFile(file, h)
 	case in.Leads(entry) != "": // a link of the app's user, so its journals cannot be found
-		t.lack(fmt.Sprintf("a safe copy of %s, which is a link to a database; link its folder instead", name))
+		t.AddMissing(fmt.Sprintf("a safe copy of %s, which is a link to a database; link its folder instead", name))
 		return t.addFile(file, h)
 	default:
 		return t.addDatabase(in, file, entry, h, added)

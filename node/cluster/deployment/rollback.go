@@ -23,7 +23,9 @@ func RollbackOf(project string, c *spec.Cluster, otherFiles bool) ([]Wanted, err
 
 // KeepsFiles reports whether all apps would go on with the files that they have.
 func KeepsFiles(wanted []Wanted, c *spec.Cluster) bool {
-	return !slices.ContainsFunc(wanted, func(w Wanted) bool { return w.App.Bundle.Name != c.Apps.Named(w.App.Name).Bundle.Name })
+	return !slices.ContainsFunc(wanted, func(w Wanted) bool {
+		return w.Switches || w.App.Bundle.Name != c.Apps.Named(w.App.Name).Bundle.Name
+	})
 }
 
 func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wanted, err error) {
@@ -36,6 +38,9 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wante
 	}
 	for _, undo := range all {
 		now, exists := c.Apps.Lookup(undo.App)
+		if !exists && undo.Switches && undo.Release != 0 {
+			return nil, fmt.Errorf("the last deploy of %s cannot be undone: it renamed an app, and %s was deleted since", project, undo.App)
+		}
 		if !exists || now.ProjectName() != project {
 			continue
 		}

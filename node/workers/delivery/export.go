@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"path/filepath"
@@ -69,6 +70,10 @@ func (d *Delivery) AddShared(w *backup.Writer) error {
 	for _, dir := range slices.Sorted(maps.Keys(paths)) {
 		if err := d.handOvers.update(folders[dir], d.handOvers.collectReplaced); err != nil {
 			return err
+		}
+		for _, path := range d.findUnmounted(filepath.Base(dir), paths[dir]) {
+			w.AddMissing(fmt.Sprintf("%s on %s: its disk is not mounted; if you have moved the files off that disk, remove %s",
+				filepath.Join(dir, path), d.o.Cluster.Node, d.disksFile(filepath.Base(dir))))
 		}
 		tree := backup.Tree{Dir: dir, Paths: paths[dir], IsSeeded: d.readShared(filepath.Base(dir)).isSeeded}
 		if err := w.AddTree(tree, backup.SharedName(d.o.Cluster.Node, filepath.Base(dir))); err != nil {

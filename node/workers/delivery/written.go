@@ -92,8 +92,10 @@ func (d *Delivery) WrittenPaths() map[string][]string {
 	}
 	for project, paths := range candidates {
 		state, dir := d.readShared(foldername.Of(project)), filepath.Join(d.o.Folder, sharedFolder, foldername.Of(project))
+		unmounted := d.findUnmounted(foldername.Of(project), paths)
 		for _, path := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(paths, state.paths)))) {
-			if len(out[project]) < spec.MaxShared && (backup.HasData(dir, path, state.isSeeded) || d.hasUnsharedData(state, path)) {
+			isAway := slices.Contains(unmounted, path) && slices.Contains(c.Data[project][d.o.Cluster.Node], path)
+			if len(out[project]) < spec.MaxShared && (isAway || backup.HasData(dir, path, state.isSeeded) || d.hasUnsharedData(state, path)) {
 				out[project] = append(out[project], path)
 			}
 		}
