@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/config/clock"
 	"meshnode/store/spec"
+	"meshnode/store/tick"
 )
 
 // reportEvery is how often this node's load record is made anew; gossip and the peer streams send the latest.
@@ -45,7 +45,7 @@ func (n *Node) keepReporting(ctx context.Context) {
 		n.cluster.Gossip.Widen(wide)
 		every := reportEvery
 		if len(n.cluster.Members()) < 2 || rests && !n.cluster.Gossip.Followed() {
-			every = clock.UntilTick(reportAlone)
+			every = tick.Until(reportAlone)
 		}
 		t.Reset(every)
 		select {

@@ -10,6 +10,7 @@ import (
 
 	"meshnode/store/raftlog"
 	"meshnode/store/spec"
+	"meshnode/store/tick"
 )
 
 func TestGoalFollowsTheLeader(t *testing.T) {
@@ -44,7 +45,7 @@ func TestGoalFollowsTheLeader(t *testing.T) {
 func TestTicksAreAlignedWithTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(620 * time.Millisecond)
-		if got, want := untilTick(calmHeartbeat), 380*time.Millisecond; got != want {
+		if got, want := tick.Until(calmHeartbeat), 380*time.Millisecond; got != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	})

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"meshnode/store/tick"
 )
 
 // Raft sends each follower a heartbeat every 100 to 200 ms, at random, and each wakes both servers. While heartbeats return quickly they
@@ -42,7 +44,7 @@ func (p *quietPipeline) delayHeartbeat() bool {
 	}
 	begun := time.Now()
 	select {
-	case <-time.After(untilTick(calmHeartbeat)):
+	case <-time.After(tick.Until(calmHeartbeat)):
 	case <-p.hurry:
 	}
 	if p.all.paused != nil {
@@ -73,10 +75,4 @@ func (ps *pipelines) isVerifying() bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	return ps.verifying > 0
-}
-
-// untilTick is the time until the clock shows a multiple of d.
-func untilTick(d time.Duration) time.Duration {
-	now := time.Now()
-	return now.Truncate(d).Add(d).Sub(now)
 }

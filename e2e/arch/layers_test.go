@@ -19,11 +19,14 @@ var layers = [][]component{
 	{{"cmd/..."}},
 	{{"node"}},
 	{{"node/control/..."}},
-	{{"node/workers/..."}},
+	{{"node/workers/..."}, {"node/monitor/..."}},
 	{{"node/dataplane/..."}},
 	{{"node/cluster/..."}, {"node/supervisor/..."}},
-	{{"node/address"}, {"node/bundle/..."}, {"node/reconcile"}, {"node/telemetry/..."}},
-	{{"node/api/..."}, {"node/config/...", "node/host/..."}},
+	{{"node/address"}, {"node/bundle/..."}, {"node/logs"}, {"node/reconcile"}, {"node/telemetry/..."}},
+	{{"node/secrets/..."}},
+	{{"node/appfile"}},
+	{{"node/api/..."}, {"node/config/...", "node/host/..."}, {"node/cron"}},
+	{{"node/text/..."}},
 	{{"mesh/..."}, {"balancer/..."}, {"store/..."}},
 }
 

@@ -84,7 +84,7 @@ var printed = map[string]string{
 	"plan.go":       "`plan`, `deploy -dry-run`: list of rollout.Change",
 	"recover.go":    "`recover`: api.Recovery",
 	"releases.go":   "`releases`: list of api.Release",
-	"restoring.go":  "", // as change.go
+	"restore.go":    "", // as printer.go
 	"routes.go":     "`routes`: list of api.SiteRoute",
 	"server.go":     "`server add`, `server upgrade`: list of api.MemberStatus; `server remove`: cli.left",
 	"set.go":        "`set`: object, the settings by name",
@@ -109,7 +109,7 @@ type shapes struct {
 func (h *house) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
 	for _, f := range h.sources {
-		if f.test || !slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout"}, f.room) {
+		if f.test || !slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout", "cmd/meshnode/restore"}, f.room) {
 			continue
 		}
 		ast.Inspect(f.file, func(n ast.Node) bool {
@@ -368,6 +368,9 @@ var gauges = map[string]string{
 	"store_apply": "store_apply_seconds", "output_gzip_in": "output_gzip_in_bytes_total", "output_gzip_out": "output_gzip_out_bytes_total",
 }
 
+// metricPrefixes lists the packages whose metrics do not begin with their name.
+var metricPrefixes = map[string]string{"node/logs": "output"}
+
 // kindSaid is what a comment says of a metric that has a column of its own.
 var kindSaid = regexp.MustCompile(`^(counter|gauge)(: |, )`)
 
@@ -394,7 +397,7 @@ func (h *house) eventText(t *testing.T) string {
 				continue
 			}
 			name, ok := literal(v.Values[0])
-			name = f.file.Name.Name + "_" + name
+			name = cmp.Or(metricPrefixes[f.room], f.file.Name.Name) + "_" + name
 			if list, is := v.Values[0].(*ast.CompositeLit); is {
 				var parts []string
 				for _, e := range list.Elts {

@@ -9,7 +9,7 @@ var rightsRules = []rule{{"files of other users", checkFileCalls}}
 
 // sharedGround are rooms that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
-var sharedGround = []string{"node/dataplane/files", "node/supervisor", "node/supervisor/output", "node/supervisor/globs",
+var sharedGround = []string{"node/dataplane/files", "node/supervisor", "node/logs", "node/supervisor/globs",
 	"node/supervisor/policy", "node/dataplane", "node/workers/delivery", "node/bundle"}
 
 // fileCalls open, make, move or change what is at a path.
@@ -41,9 +41,9 @@ var ownGround = map[string]string{
 	"node/supervisor/health.go":           "an address",
 	"node/supervisor/held.go":             "/proc",
 	"node/supervisor/notify.go":           "a name without a file",
-	"node/supervisor/output/book.go":      "stored logs in the data folder",
-	"node/supervisor/output/journal.go":   "stored logs in the data folder",
-	"node/supervisor/output/folder.go":    "their names",
+	"node/logs/book.go":                   "stored logs in the data folder",
+	"node/logs/journal.go":                "stored logs in the data folder",
+	"node/logs/folder.go":                 "their names",
 }
 
 func checkFileCalls(h *house) []string {

@@ -12,7 +12,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/node/api"
-	figure "meshnode/node/telemetry/capacity"
+	figure "meshnode/node/monitor/capacity"
 )
 
 // askDemand has the job's own code answer one line for each figure.

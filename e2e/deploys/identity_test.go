@@ -76,7 +76,7 @@ func TestReplacedAppDoesNotTakeItsSiteBack(t *testing.T) {
 	expectSite(renamed, "shop.test", "/", "2")
 
 	p.N.Must("delete", "shop/front")
-	expectCode(t, p.N.Run("rollback", "shop"), 1, "front was deleted")
+	expectCode(t, p.N.Run("rollback", "shop"), 2, "front was deleted")
 	expectSite(renamed, "shop.test", "/", "2")
 	second := cloneOf(p, "shop", siteOf("zeta", "shop.test", ""))
 	project.ExpectText(t, second.Release("3", 0, "-settle", "0", "-project", "copy"), "meshnode stop shop/web")

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"meshnode/node/api/connlimit"
 	"meshnode/store/spec"
 )
 
@@ -385,8 +386,8 @@ func TestCloseEndsRequests(t *testing.T) {
 func TestTooManyConnections(t *testing.T) {
 	refused := 0
 	server, client := net.Pipe()
-	l := &limitListener{Listener: &oneByOne{conns: make(chan net.Conn, 2)}, limit: &limit{most: 1, refused: func() { refused++ }}}
-	in := l.Listener.(*oneByOne).conns
+	in := make(chan net.Conn, 2)
+	l := (&connlimit.Limit{Max: 1, Refuse: refuse, OnClose: func() { refused++ }}).Wrap(&oneByOne{conns: in})
 	silent, _ := net.Pipe()
 	in <- silent
 	if _, err := l.Accept(); err != nil {
@@ -423,8 +424,8 @@ func TestTooManyConnections(t *testing.T) {
 	held.Close() // twice gives one place back
 	third, _ := net.Pipe()
 	in <- third
-	if c := <-accepted; c == nil || refused != 2 || l.limit.open != 1 {
-		t.Errorf("conn %v, refused %d, in use %d", c, refused, l.limit.open)
+	if c := <-accepted; c == nil || refused != 2 {
+		t.Errorf("conn %v, refused %d", c, refused)
 	}
 }
 

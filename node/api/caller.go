@@ -10,6 +10,8 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
+
+	"meshnode/node/api/connlimit"
 )
 
 // Ways to a node.
@@ -59,9 +61,7 @@ func LocalAddrOf(ctx context.Context) string {
 
 // withCaller keeps who is at the other end of a connection in the context of all its requests.
 func withCaller(ctx context.Context, c net.Conn, of func(net.Conn) Caller) context.Context {
-	if limited, ok := c.(*limitedConn); ok {
-		c = limited.Conn
-	}
+	c = connlimit.Unwrap(c)
 	if of == nil {
 		return ctx
 	}

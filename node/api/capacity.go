@@ -68,7 +68,7 @@ type LocalUsage struct {
 	Steps []UsageStep `json:"steps"` // the newest first
 }
 
-// UsageStep is the use of five seconds, in cores. node/telemetry/capacity/DESIGN.md has the kinds.
+// UsageStep is the use of five seconds, in cores. node/monitor/capacity/DESIGN.md has the kinds.
 type UsageStep struct {
 	Spread     float64 `json:"spread,omitempty"`
 	Doubtful   float64 `json:"doubtful,omitempty"`

@@ -16,6 +16,7 @@ import (
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 
+	"meshnode/node/api/connlimit"
 	"meshnode/store/spec"
 )
 
@@ -42,7 +43,7 @@ type Options struct {
 // Server serves one side of the control API. Use NewServer, then Serve in a goroutine of the caller's, then Close.
 type Server struct {
 	http     *http.Server
-	limit    *limit
+	limit    *connlimit.Limit
 	log      hclog.Logger
 	metrics  *metrics.Metrics
 	active   gate
@@ -81,7 +82,8 @@ func NewServer(o Options) *Server {
 	if log == nil {
 		log = hclog.NewNullLogger()
 	}
-	s := &Server{log: log.Named("api"), limit: &limit{most: maxConnections, refused: func() { count(o.Metrics, metricRefused) }}, metrics: o.Metrics, access: o.Access}
+	s := &Server{log: log.Named("api"), limit: &connlimit.Limit{Max: maxConnections, Refuse: refuse,
+		OnClose: func() { count(o.Metrics, metricRefused) }}, metrics: o.Metrics, access: o.Access}
 	s.sessions = newSessions()
 	mux := http.NewServeMux()
 	for _, r := range o.Routes {
@@ -108,7 +110,7 @@ func NewServer(o Options) *Server {
 // Serve answers requests on l until Close, blocks, and owns l from here on. It returns nil after Close. It may be called
 // for several listeners.
 func (s *Server) Serve(l net.Listener) error {
-	limited := &limitListener{Listener: l, limit: s.limit}
+	limited := s.limit.Wrap(l)
 	if err := s.http.Serve(limited); err != nil && !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"net"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -81,36 +80,6 @@ func TestLongOutputIsSplitIntoFrames(t *testing.T) {
 		if kind, data, err := readFrame(&wire); kind != frameErrors || len(data) != want || err != nil {
 			t.Errorf("got kind %c with %d bytes, %v, want %d bytes", kind, len(data), err, want)
 		}
-	}
-}
-
-type closeNoter struct {
-	net.Conn
-	closed bool
-}
-
-func (c *closeNoter) Write(b []byte) (int, error) { return len(b), nil }
-func (c *closeNoter) Close() error                { c.closed = true; return nil }
-
-func TestOldestSilentConnectionGivesWay(t *testing.T) {
-	refused := 0
-	l := &limit{most: 3, refused: func() { refused++ }}
-	var raw [6]closeNoter
-	a, b, c := l.enter(&raw[0]), l.enter(&raw[1]), l.enter(&raw[2])
-	_, _ = a.Write(nil)
-	d := l.enter(&raw[3])
-	if got := []any{raw[0].closed, raw[1].closed, raw[2].closed, refused}; !reflect.DeepEqual(got, []any{false, true, false, 1}) {
-		t.Errorf("closed and refused: got %v, want only the second", got)
-	}
-	_, _ = c.Write(nil)
-	_, _ = d.Write(nil)
-	_ = b.Close()
-	if l.enter(&raw[4]) != nil {
-		t.Error("a connection that had given way freed a second place")
-	}
-	_ = a.Close()
-	if l.enter(&raw[5]) == nil {
-		t.Error("a closed connection kept its place")
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/secretfile"
+	"meshnode/node/secrets/secretfile"
 )
 
 // Why a file stays behind, and what to do. The last words lead to the line that uploads it.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/git-pkgs/gitignore"
 
-	"meshnode/node/config/plaintext"
-	"meshnode/node/config/secretfile"
 	"meshnode/node/host/rights"
+	"meshnode/node/secrets/secretfile"
+	"meshnode/node/text/plaintext"
 )
 
 // IgnoreFile names what stays out of a bundle, in the form of a .gitignore. That one itself does not count: it leaves out what was installed and built, and that is

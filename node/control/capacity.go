@@ -7,8 +7,8 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/telemetry/capacity"
-	"meshnode/node/telemetry/history"
+	"meshnode/node/monitor/capacity"
+	"meshnode/node/monitor/history"
 )
 
 // estimateCapacity combines what the servers that are up have reported.

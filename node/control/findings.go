@@ -6,13 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api/findings"
-
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/api"
-	"meshnode/node/control/monitor"
+	"meshnode/node/api/findings"
 	"meshnode/node/host/cgroup"
+	"meshnode/node/monitor"
 	"meshnode/store/spec"
 )
 

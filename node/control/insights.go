@@ -12,9 +12,10 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
-	"meshnode/node/control/events"
-	"meshnode/node/control/monitor"
-	"meshnode/node/control/notify"
+	"meshnode/node/monitor"
+	"meshnode/node/monitor/events"
+	"meshnode/node/monitor/notify"
+	"meshnode/node/secrets"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -53,8 +54,8 @@ func (i *Insights) AddSkip(w supervisor.Worker, started time.Time) {
 
 // hideSecrets prepares an app's output for events, findings and refusals, which other servers store.
 func (i *Insights) hideSecrets(app spec.App, text string) string {
-	secrets, _ := i.keys.Secrets(app) // one that cannot be opened has reached no worker
-	return notify.HideSecrets(text, secrets)
+	values, _ := i.keys.Secrets(app) // one that cannot be opened has reached no worker
+	return secrets.Hide(text, values)
 }
 
 // AddStandby takes a change of whether a worker serves. It does not block.

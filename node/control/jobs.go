@@ -3,13 +3,12 @@ package control
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"meshnode/node/api"
 	"meshnode/node/api/findings"
-	"meshnode/node/config/clock"
-	"meshnode/node/control/events"
+	"meshnode/node/cron"
+	"meshnode/node/monitor/events"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -31,10 +30,10 @@ func (c *local) listRuns(scope api.Scope, slots map[string][]supervisor.Status) 
 		}
 		all[name] = c.o.Insights.Events.ListRuns(app, count)
 		for _, s := range slots[name] {
-			if now := time.Now(); s.Runs() {
-				all[name] = append(all[name], api.JobRun{AppID: app.Created, Node: c.cluster.Node, Worker: strconv.Itoa(s.Slot),
-					Release: s.Release, Start: s.StartedAt.UTC(), End: now.UTC(), Outcome: api.RunRunning, Schedule: app.Restart.Cron,
-					Next: clock.FindNext(app.Restart.Cron, now).UTC()})
+			if s.Runs() {
+				run := events.NewRun(app, supervisor.Worker{Slot: s.Slot, Release: s.Release}, c.cluster.Node)
+				run.Start, run.Outcome = s.StartedAt.UTC(), api.RunRunning
+				all[name] = append(all[name], *run)
 			}
 		}
 	}
@@ -67,7 +66,7 @@ func describeJob(app spec.App, all map[string]api.LocalStatus, now time.Time) *a
 	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && runs[0].Next.After(now) && !app.Stopped {
 		job.Next = runs[0].Next
 	} else if !app.Stopped {
-		job.Next = clock.FindNext(app.Restart.Cron, now).UTC()
+		job.Next = cron.FindNext(app.Restart.Cron, now).UTC()
 	}
 	return job
 }
@@ -86,7 +85,7 @@ func findDueTime(app spec.App, runs []api.JobRun, all map[string]api.LocalStatus
 	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && max(app.Since, app.Ran.Time) < runs[0].Next.Unix() {
 		return runs[0].Next
 	}
-	return clock.FindNext(app.Restart.Cron, time.Unix(since, 0).Add(missedAfter).In(now.Location())).UTC()
+	return cron.FindNext(app.Restart.Cron, time.Unix(since, 0).Add(missedAfter).In(now.Location())).UTC()
 }
 
 // findJobProblems reports what has gone wrong since the last success. That of a single job counts on any server.

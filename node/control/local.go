@@ -9,9 +9,9 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/cluster/advertise"
-	"meshnode/node/config/foldername"
 	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
+	"meshnode/node/text/foldername"
 	"meshnode/node/workers"
 	"meshnode/store/spec"
 )

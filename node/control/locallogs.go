@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	prints "meshnode/node/supervisor/output"
+	prints "meshnode/node/logs"
 )
 
 // localLogs reads the output of this node's own workers. Where it is followed, a KindNow stands between the past and what comes.

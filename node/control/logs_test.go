@@ -11,7 +11,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
-	prints "meshnode/node/supervisor/output"
+	prints "meshnode/node/logs"
 )
 
 // newTailing reads from the servers a and b, whose lines the test sends.

@@ -8,7 +8,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/config/foldername"
+	"meshnode/node/text/foldername"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

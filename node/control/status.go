@@ -8,14 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api/findings"
-
 	"meshnode/mesh"
 	"meshnode/node/address"
 	"meshnode/node/api"
+	"meshnode/node/api/findings"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
-	"meshnode/node/control/monitor"
+	"meshnode/node/monitor"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

@@ -20,9 +20,9 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/node/api"
-	"meshnode/node/control/events"
-	"meshnode/node/control/monitor"
-	"meshnode/node/telemetry/history"
+	"meshnode/node/monitor"
+	"meshnode/node/monitor/events"
+	"meshnode/node/monitor/history"
 	"meshnode/store/spec"
 )
 

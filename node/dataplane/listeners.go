@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/config/clock"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
+	"meshnode/store/tick"
 )
 
 // listenEvery is the time between tries for a listener that could not be opened.
@@ -140,7 +140,7 @@ func (p *Plane) keepListeners(ctx context.Context) {
 			}
 			p.Datagrams.Forgo()
 		case <-retry.C:
-			retry.Reset(clock.UntilTick(listenEvery))
+			retry.Reset(tick.Until(listenEvery))
 			if len(p.routes.faults()) > 0 || p.awaitsProgram {
 				p.awaitsProgram = false
 				synced = p.syncListeners(nil)

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/procfs"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
-	"meshnode/node/supervisor/output"
 )
 
 // Adopt takes over the workers that a former run of the node has left. It returns the marks of what it took, for procfs.KillOrphans. Call
@@ -129,8 +129,8 @@ func (s *Supervisor) slotAt(app string, index int, release uint64) *slot {
 	return sl
 }
 
-// tick is the unit in which the kernel says when a process was started.
-const tick = 10 * time.Millisecond
+// clockTick is the unit in which the kernel says when a process was started.
+const clockTick = 10 * time.Millisecond
 
 // startOf is when a process was started, as time that has passed since: the clock by which a former run noted it may have been set.
 // The kernel leaves parts of a tick away, and a job that was started for a time of its clock must not seem to be older than that time: it would run once more.
@@ -144,13 +144,13 @@ func startOf(pid int, noted time.Time) time.Time {
 	if err != nil {
 		return noted
 	}
-	return time.Now().Add(time.Duration(at+1)*tick - time.Duration(up.Nano()))
+	return time.Now().Add(time.Duration(at+1)*clockTick - time.Duration(up.Nano()))
 }
 
 // adoptLogs goes on with the pipes of a worker's output.
 func adoptLogs(p *workerProcess, fds []int, r workerRecord) {
-	out, err := output.Inherit(uintptr(fds[0]), "out")
-	errs, eerr := output.Inherit(uintptr(fds[1]), "err")
+	out, err := logs.Inherit(uintptr(fds[0]), "out")
+	errs, eerr := logs.Inherit(uintptr(fds[1]), "err")
 	if err := errors.Join(err, eerr); err != nil {
 		p.sup.log.Error("the output of a worker of a former run is lost", "worker", p.ID, "err", err)
 		return

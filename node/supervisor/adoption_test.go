@@ -11,19 +11,18 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/supervisor/process"
-
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/rights"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
-	"meshnode/node/supervisor/output"
+	"meshnode/node/supervisor/process"
 )
 
 func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 	s := newIdleSupervisor(t)
-	s.sup.book = output.Open(output.Options{Dir: t.TempDir(), Logger: s.sup.log})
+	s.sup.book = logs.Open(logs.Options{Dir: t.TempDir(), Logger: s.sup.log})
 	defer s.sup.book.Close()
 	spec := Spec{App: "a", Release: 4, Mode: ModePort, Serves: true, Account: Account{Header: 2}}
 	spec.Uncaught = &Uncaught{Addrs: []string{":80"}}

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/nodeipc"
-	"meshnode/node/supervisor/output"
 )
 
 // descriptors are those that a process inherits, and those that the keeper holds for the next node.
@@ -74,12 +74,12 @@ func silentInput() (*os.File, error) {
 
 // packOutput makes the pipes of standard output and error.
 func (b *descriptors) packOutput(p *workerProcess) error {
-	out, theirOut, err := output.Pipe()
+	out, theirOut, err := logs.Pipe()
 	if err != nil {
 		return err
 	}
 	b.theirs = append(b.theirs, theirOut)
-	errs, theirErr, err := output.Pipe()
+	errs, theirErr, err := logs.Pipe()
 	if err != nil {
 		out.Close()
 		return err

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/supervisor/output"
+	"meshnode/node/logs"
 )
 
 // TestFloodOfLines has a Node worker print 1,000,000 lines as fast as it can: all are stored within the cap, and this process does not grow.
@@ -23,13 +23,13 @@ func TestFloodOfLines(t *testing.T) {
 }))
 `)
 	s.Health.Hang = -1 // it writes all of them in one go
-	s.Logs = output.Policy{CapBytes: 32 << 20}
+	s.Logs = logs.Policy{CapBytes: 32 << 20}
 	before := resident(t)
 	b.start(s, StartFirst)
-	last := output.Query{Apps: []string{"app"}, Stream: output.StreamOut, Lines: 1}
+	last := logs.Query{Apps: []string{"app"}, Stream: logs.StreamOut, Lines: 1}
 	b.ready(1)
 	seen := func() (text string) {
-		if err := b.sup.Logs().Read(t.Context(), last, func(l output.Line) error { text = l.Text; return nil }); err != nil {
+		if err := b.sup.Logs().Read(t.Context(), last, func(l logs.Line) error { text = l.Text; return nil }); err != nil {
 			t.Fatal(err)
 		}
 		return text

@@ -20,9 +20,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/host/procfs"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
-	"meshnode/node/supervisor/output"
 )
 
 // limit bounds every wait of these tests.
@@ -303,7 +303,7 @@ func (b *bench) stopped() {
 func (b *bench) lines() string {
 	b.t.Helper()
 	var out []string
-	err := b.sup.Logs().Read(b.t.Context(), output.Query{Apps: []string{"app"}, Lines: 1000}, func(l output.Line) error {
+	err := b.sup.Logs().Read(b.t.Context(), logs.Query{Apps: []string{"app"}, Lines: 1000}, func(l logs.Line) error {
 		out = append(out, l.Text)
 		return nil
 	})
@@ -335,13 +335,13 @@ func line(t *testing.T, f *followed, prefix string) string {
 
 // follow passes on what the app writes from now on.
 func (b *bench) follow() *followed {
-	return &followed{Follower: b.sup.book.Follow(output.Query{Apps: []string{"app"}})}
+	return &followed{Follower: b.sup.book.Follow(logs.Query{Apps: []string{"app"}})}
 }
 
 // followed keeps the lines that came and were not looked at.
 type followed struct {
-	*output.Follower
-	lines []output.Line
+	*logs.Follower
+	lines []logs.Line
 }
 
 func pidLine(t *testing.T, f *followed) int {

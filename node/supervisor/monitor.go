@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/config/clock"
 	"meshnode/node/host/procfs"
 	"meshnode/node/supervisor/policy"
+	"meshnode/store/tick"
 )
 
 const (
@@ -39,12 +39,12 @@ func newMonitor(s *Supervisor) *monitor {
 }
 
 func (m *monitor) run() {
-	t := time.NewTimer(clock.UntilTick(monitorInterval))
+	t := time.NewTimer(tick.Until(monitorInterval))
 	defer m.watchFiles(nil)
 	for {
 		select {
 		case <-t.C:
-			t.Reset(clock.UntilTick(monitorInterval))
+			t.Reset(tick.Until(monitorInterval))
 			m.beats.followTraffic()
 			m.tick(time.Now())
 		case <-m.beats.woken:

@@ -4,7 +4,7 @@ import (
 	"os"
 	"time"
 
-	"meshnode/node/supervisor/output"
+	"meshnode/node/logs"
 )
 
 // outputGrace is how long the output of an ended worker is waited for: one that left a process behind which nothing can end, another
@@ -40,10 +40,10 @@ func (p *workerProcess) tail() []string {
 }
 
 // Headline picks the line of a failed process's output that says most.
-func Headline(tail []string) string { return output.Headline(tail) }
+func Headline(tail []string) string { return logs.Headline(tail) }
 
 // Logs are what this node's workers print.
-func (s *Supervisor) Logs() *output.Book { return s.book }
+func (s *Supervisor) Logs() *logs.Book { return s.book }
 
 // RemoveOldLogs deletes the stored logs of apps that nobody wants any more, once nothing was written to them for age. It returns which.
 func (s *Supervisor) RemoveOldLogs(age time.Duration, wanted func(app string) bool) (gone []string, err error) {

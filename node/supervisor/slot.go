@@ -6,11 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/supervisor/policy"
-
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/supervisor/output"
+	"meshnode/node/logs"
+	"meshnode/node/supervisor/policy"
 )
 
 // slot is one place for a worker of an app. Its goroutine feeds events to the state machine (next), and performs the actions.
@@ -23,7 +22,7 @@ type slot struct {
 	events chan slotEvent // from its processes
 	exits  chan *workerProcess
 	ended  chan struct{}
-	logs   *output.Slot
+	logs   *logs.Slot
 	rest   rest
 
 	memory policy.Memory // the monitor owns it

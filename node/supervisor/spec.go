@@ -8,13 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/store/spec"
-
 	"meshnode/node/host/cgroup"
 	"meshnode/node/host/procfs"
 	"meshnode/node/host/rights"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/nodeipc"
-	"meshnode/node/supervisor/output"
+	"meshnode/store/spec"
 )
 
 // Mode is how connections reach a worker.
@@ -48,13 +47,13 @@ type Spec struct {
 	Mode    Mode     `json:"Mode"`
 	Port    int      `json:"Port"` // the value of PORT in mode cluster; 0 leaves it unset.
 	// Serves: set when clients are known to reach the app, in mode cluster by its host: the worker must listen.
-	Serves    bool          `json:"Serves"`
-	WaitReady bool          `json:"WaitReady"` // ready once the worker says so, and not before. Otherwise its word counts for nothing.
-	Times     Times         `json:"Times"`
-	Account   Account       `json:"Account"`
-	Restart   Restart       `json:"Restart"`
-	Health    Health        `json:"Health"`
-	Logs      output.Policy `json:"Logs"` // Logs says how the output is kept.
+	Serves    bool        `json:"Serves"`
+	WaitReady bool        `json:"WaitReady"` // ready once the worker says so, and not before. Otherwise its word counts for nothing.
+	Times     Times       `json:"Times"`
+	Account   Account     `json:"Account"`
+	Restart   Restart     `json:"Restart"`
+	Health    Health      `json:"Health"`
+	Logs      logs.Policy `json:"Logs"` // Logs says how the output is kept.
 	Guess
 }
 

@@ -12,17 +12,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/supervisor/process"
-
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 
+	"meshnode/balancer/stats"
 	"meshnode/node/host/cgroup"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
-	"meshnode/node/supervisor/output"
-
-	"meshnode/balancer/stats"
+	"meshnode/node/supervisor/process"
 )
 
 // Options are what a Supervisor needs.
@@ -95,7 +93,7 @@ type Supervisor struct {
 	o     Options
 	log   hclog.Logger
 	meter meter
-	book  *output.Book
+	book  *logs.Book
 	wg    sync.WaitGroup
 	ends
 	changed chan struct{}
@@ -134,7 +132,7 @@ func New(o Options) *Supervisor { return newSupervisor(o, launchProcess, o.Keepe
 
 func newSupervisor(o Options, launch launcher, records recordStore) *Supervisor {
 	s := &Supervisor{o: o, log: o.Logger.Named("supervisor"), meter: meter{o.Metrics},
-		book:    output.Open(output.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
+		book:    logs.Open(logs.Options{Dir: filepath.Join(o.Dir, "logs"), Metrics: o.Metrics, Logger: o.Logger}),
 		ends:    ends{hurry: make(chan struct{}), frozen: make(chan struct{}), ending: make(chan struct{}), drained: make(chan struct{})},
 		changed: make(chan struct{}, 1), slots: make(map[string]map[int]*slot), oom: process.NewOOMCounter(), launch: launch,
 		records: records}

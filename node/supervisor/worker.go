@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/host/procfs"
-	"meshnode/node/supervisor/output"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor/policy"
 	"meshnode/node/supervisor/process"
 )
@@ -25,8 +25,8 @@ type workerProcess struct {
 	started time.Time
 
 	process process.Process
-	notify  *notifier   // nil without a PID
-	output  *output.Run // the same
+	notify  *notifier // nil without a PID
+	output  *logs.Run // the same
 	startup startup
 	place   place
 	health  policy.Health

@@ -5,5 +5,5 @@
 //
 // Concurrency: everything is set up once, before raft and memberlist start.
 //
-// Read logging.go, metrics.go, names.go, bridge.go, http.go, crowd.go.
+// Read logging.go, metrics.go, names.go, bridge.go, http.go.
 package telemetry

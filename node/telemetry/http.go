@@ -9,7 +9,12 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"meshnode/node/api/connlimit"
 )
+
+// maxConns bounds the connections to -http that are open at once (count).
+const maxConns = 512
 
 // Serve answers /metrics (Prometheus) and /healthz (200 while healthy says so, else 503) on l until l is closed, which ends the
 // connections too. It returns nil then.
@@ -25,7 +30,8 @@ func Serve(l net.Listener, m *Metrics, healthy func() (ok bool, why string)) err
 	})
 	s := &http.Server{Handler: notForPages(mux), ReadTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
 	defer s.Close() // the connections that are still open
-	if err := s.Serve(newCrowd(l, maxConns, func() { m.IncrCounter(metricCrowded, 1) })); err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, http.ErrServerClosed) {
+	limit := connlimit.Limit{Max: maxConns, OnClose: func() { m.IncrCounter(metricCrowded, 1) }}
+	if err := s.Serve(limit.Wrap(l)); err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

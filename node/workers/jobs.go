@@ -4,10 +4,11 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/config/clock"
+	"meshnode/node/cron"
 	"meshnode/node/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
+	"meshnode/store/tick"
 )
 
 // askedFor is for how long a job is run because an operator has started or reloaded it. A server that comes later leaves it to the clock.
@@ -21,7 +22,7 @@ func waits(c *spec.Cluster, app spec.App, now time.Time) bool {
 	if !app.Job() {
 		return has && app.Restart.Off
 	}
-	if once && clock.Due(app.Restart.Cron, time.Unix(max(app.Ran.Time, app.Since), 0), now) { // its server was lost before it ran, or in the middle
+	if once && cron.Due(app.Restart.Cron, time.Unix(max(app.Ran.Time, app.Since), 0), now) { // its server was lost before it ran, or in the middle
 		return false
 	}
 	return has || !asked(c, app) || now.Sub(time.Unix(app.Since, 0)) > askedFor
@@ -77,7 +78,7 @@ func (e endedRuns) has(id slotID, app spec.App) bool {
 func (w *Workers) keepRuns(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(clock.UntilTick(renewEvery)):
+		case <-time.After(tick.Until(renewEvery)):
 			w.noteRuns(ctx)
 		case <-ctx.Done():
 			return

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"meshnode/node/dataplane"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor"
-	"meshnode/node/supervisor/output"
 	"meshnode/store/spec"
 )
 
@@ -104,7 +104,7 @@ func serviceOf(s spec.Service) supervisor.Service {
 	return out
 }
 
-func logsOf(l spec.Logs) output.Policy {
-	return output.Policy{Merge: l.Merge, FileBytes: int64(l.FileBytes), Keep: l.Keep, CapBytes: int64(l.Cap), Disabled: l.Off,
-		Custom: output.Custom{Out: l.Out, Err: l.Err, Combined: l.Both, Exact: l.Exact, Dates: l.DateFormat, JSON: l.JSON}}
+func logsOf(l spec.Logs) logs.Policy {
+	return logs.Policy{Merge: l.Merge, FileBytes: int64(l.FileBytes), Keep: l.Keep, CapBytes: int64(l.Cap), Disabled: l.Off,
+		Custom: logs.Custom{Out: l.Out, Err: l.Err, Combined: l.Both, Exact: l.Exact, Dates: l.DateFormat, JSON: l.JSON}}
 }

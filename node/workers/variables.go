@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/config/plaintext"
 	"meshnode/node/host/rights"
+	"meshnode/node/text/plaintext"
 )
 
 // maxManifest is how much of a package.json is read (bytes).

@@ -10,8 +10,8 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/logs"
 	"meshnode/node/supervisor"
-	"meshnode/node/supervisor/output"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -79,8 +79,8 @@ func TestSettingsReachTheSupervisor(t *testing.T) {
 			supervisor.Restart{Off: true, StopExitCodes: []int{1}, MinUptime: 2 * s, Max: 3, Delay: 4 * s, Backoff: 5 * s, MaxMemory: 6,
 				Cron: "c", Watch: list("w"), IgnoreWatch: list("i"), WatchDelay: 7 * s}},
 		{logsOf(spec.Logs{Off: true, Out: "o", Err: "e", Both: "b", Exact: true, DateFormat: "d"}),
-			output.Policy{Disabled: true, Custom: output.Custom{Out: "o", Err: "e", Combined: "b", Exact: true, Dates: "d"}}},
-		{logsOf(spec.Logs{Merge: true, JSON: true}), output.Policy{Merge: true, Custom: output.Custom{JSON: true}}},
+			logs.Policy{Disabled: true, Custom: logs.Custom{Out: "o", Err: "e", Combined: "b", Exact: true, Dates: "d"}}},
+		{logsOf(spec.Logs{Merge: true, JSON: true}), logs.Policy{Merge: true, Custom: logs.Custom{JSON: true}}},
 		{serviceOf(spec.Service{Serves: "./check", Connect: "a:1", OnePrimary: true}),
 			supervisor.Service{Command: "./check", Connect: "a:1", OnePrimary: true}},
 		{serviceOf(spec.Service{Serves: "http://a.test/"}), supervisor.Service{URL: "http://a.test/"}},

@@ -11,10 +11,10 @@ import (
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
+	"meshnode/node/appfile"
 	"meshnode/node/bundle"
-	"meshnode/node/config/appfile"
-	"meshnode/node/config/shellline"
 	"meshnode/node/host/tool"
+	"meshnode/node/text/shellline"
 	"meshnode/store/spec"
 )
 

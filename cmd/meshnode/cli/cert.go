@@ -13,7 +13,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/node/config/certfile"
-	"meshnode/node/config/plaintext"
+	"meshnode/node/text/plaintext"
 )
 
 // maxCertFile is the largest file that is read as a certificate or key, in bytes.

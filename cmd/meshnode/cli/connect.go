@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/api"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 )
 
 // target holds the flags by which a verb finds its node, and how it prints.
@@ -56,7 +56,7 @@ func (t *target) socket(c *console) string {
 		return filepath.Join(c.path(dir), config.SocketName)
 	}
 	own, root := filepath.Join(c.places.own, config.SocketName), filepath.Join(c.places.root, config.SocketName)
-	if !exists(own) && exists(root) {
+	if !stat.MayExist(own) && stat.MayExist(root) {
 		return root
 	}
 	return own
@@ -92,7 +92,7 @@ func (t *target) client(c *console) (*api.Client, error) {
 		return nil, usagef("-cert is for another server; name it: -addr web-1:%s", config.PeerPort)
 	}
 	path := t.socket(c)
-	if !local.HasNode && t.addr+t.dataDir+c.getenv("ADDR")+c.getenv("DATA_DIR")+t.passed == "" && !exists(path) {
+	if !local.HasNode && t.addr+t.dataDir+c.getenv("ADDR")+c.getenv("DATA_DIR")+t.passed == "" && !stat.MayExist(path) {
 		return nil, errors.New("no context is in use, and this program has no node; set up a server: meshnode server add root@web-1; " +
 			"or name a cluster: meshnode context add prod ssh://root@web-1")
 	}
@@ -136,16 +136,6 @@ func (t *target) with(c *console, do func(client *api.Client) error) error {
 	}
 	defer client.Close()
 	return connect.PlainError(do(client))
-}
-
-func regular(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.Mode().IsRegular()
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // getenv returns the variable MESHNODE_<name>.

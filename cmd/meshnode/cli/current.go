@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
-	"meshnode/node/config/shellline"
+	"meshnode/node/text/shellline"
 	"meshnode/store/spec"
 )
 

@@ -17,7 +17,7 @@ import (
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

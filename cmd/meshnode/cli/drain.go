@@ -13,8 +13,8 @@ import (
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
-	"meshnode/node/config/foldername"
 	"meshnode/node/reconcile"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

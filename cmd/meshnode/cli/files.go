@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -163,7 +164,7 @@ func (c *console) usualFile() string {
 			}
 		}
 		for _, name := range spellings {
-			if regular(filepath.Join(c.dir, name)) {
+			if stat.IsRegular(filepath.Join(c.dir, name)) {
 				found = append(found, name)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 )
 
 // flagGroup is what help lists together, in this order.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/layout"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 )
 
 func helpVerb() verb {

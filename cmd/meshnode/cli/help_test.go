@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/cmd/meshnode/layout"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 )
 
 // The help of start begins with what people use, and has every flag once, under its subject.

@@ -13,7 +13,7 @@ import (
 	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

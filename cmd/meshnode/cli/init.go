@@ -15,7 +15,7 @@ import (
 
 	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

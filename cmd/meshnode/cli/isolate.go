@@ -14,6 +14,7 @@ import (
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )
@@ -146,7 +147,7 @@ func (c *console) readServicePaths() (dataDir, searchPath string) {
 
 func findNodeProgram(searchPath string) string {
 	for _, dir := range filepath.SplitList(searchPath) {
-		if path := filepath.Join(dir, "node"); regular(path) {
+		if path := filepath.Join(dir, "node"); stat.IsRegular(path) {
 			return path
 		}
 	}

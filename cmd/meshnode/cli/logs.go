@@ -15,7 +15,7 @@ import (
 
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 )
 
 // logFlags are the flags of logs.

@@ -10,6 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -55,7 +56,7 @@ To have it start with the server: meshnode help startup. All else: meshnode help
 // newcomer reports whether the bare command comes from somebody who sees it for the first time: it is typed, no variable sets anything, and there
 // is no data folder. For everybody else it runs the node, as it always did.
 func (c *console) newcomer() bool {
-	return c.typed && !c.sets() && !local.IsNode(c.environ) && !exists(config.DefaultDataDir(c.environ))
+	return c.typed && !c.sets() && !local.IsNode(c.environ) && !stat.MayExist(config.DefaultDataDir(c.environ))
 }
 
 // sets reports whether a variable sets anything of a node. Two are about clusters elsewhere.

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"meshnode/node/host/stat"
 )
 
 // The bare command shows how to begin to whoever types it where nothing was ever set up, and runs the node for all others.
@@ -10,7 +12,7 @@ func TestNewcomer(t *testing.T) {
 	term := offline(t)
 	term.typed = true
 	term.environ = []string{"HOME=" + term.dir}
-	if exists("/var/lib/meshnode") {
+	if stat.MayExist("/var/lib/meshnode") {
 		t.Skip("this user has a node's data folder: run this test as another one")
 	}
 	if term.run(t, ""); !strings.Contains(term.out.String(), "To begin:") {

@@ -12,6 +12,7 @@ import (
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/node/api"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 )
 
 // operatorFlags are the flags of operator.
@@ -72,7 +73,7 @@ func (f *operatorFlags) create(ctx context.Context, c *console, client *api.Clie
 		return usagef("-role: %w", err)
 	}
 	file := cmp.Or(f.out, name+".pem")
-	if file != "-" && exists(c.path(file)) {
+	if file != "-" && stat.MayExist(c.path(file)) {
 		return usagef("%s is there already; name another file with -out", file)
 	}
 	o, err := api.Ask(ctx, client, api.OpCreateOperator, api.OperatorRequest{Name: name, Role: f.role, TTL: f.ttl.Seconds()})

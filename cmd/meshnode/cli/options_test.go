@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

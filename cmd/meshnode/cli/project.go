@@ -16,8 +16,9 @@ import (
 	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
-	"meshnode/node/config/secretfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
+	"meshnode/node/secrets/secretfile"
 	"meshnode/store/spec"
 )
 
@@ -152,7 +153,7 @@ func (f *deployFlags) addPredecessors(ctx context.Context, client *api.Client, p
 
 // readRegular reads a file, and no device or pipe that an app file has read from.
 func readRegular(path string) ([]byte, error) {
-	if !regular(path) {
+	if !stat.IsRegular(path) {
 		return nil, fs.ErrNotExist
 	}
 	return os.ReadFile(path)
@@ -280,7 +281,7 @@ func (f *deployFlags) started(c *console, p *project.Project, m project.Manifest
 		return "", nil, nil
 	case script == "" && goesOn:
 		return "", nil, nil
-	case script == "" && regular(filepath.Join(c.dir, "index.html")) && m.Scripts["build"] == "":
+	case script == "" && stat.IsRegular(filepath.Join(c.dir, "index.html")) && m.Scripts["build"] == "":
 		return "", nil, f.app.Serve(c.dir, "", nil, nil)
 	case script == "":
 		return "", nil, usagef("what runs in %s? name its script, or write an app file: meshnode init", c.dir)

@@ -15,8 +15,9 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/api"
+	"meshnode/node/appfile"
 	"meshnode/node/config"
-	"meshnode/node/config/appfile"
+	"meshnode/node/host/stat"
 )
 
 // places are where a verb looks for what it was not told.
@@ -38,8 +39,8 @@ func realPlaces() places {
 
 // server reports whether this machine is one of a cluster's: a node runs here, or root's node did and will again.
 func (p places) server() bool {
-	return p.own != "" && exists(filepath.Join(p.own, config.SocketName)) || exists(filepath.Join(p.root, config.SocketName)) ||
-		exists(filepath.Join(p.root, config.IdentityFile))
+	return p.own != "" && stat.MayExist(filepath.Join(p.own, config.SocketName)) || stat.MayExist(filepath.Join(p.root, config.SocketName)) ||
+		stat.MayExist(filepath.Join(p.root, config.IdentityFile))
 }
 
 // reached is a cluster as a context leads to it.

@@ -14,7 +14,7 @@ import (
 	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

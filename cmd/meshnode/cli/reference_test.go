@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/node/appfile"
 	"meshnode/node/config"
-	"meshnode/node/config/appfile"
 )
 
 // TestReference holds the tables of docs/reference.md against the flags and the keys of app files; -update writes them anew.

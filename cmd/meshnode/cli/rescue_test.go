@@ -148,29 +148,6 @@ func TestSnapshotRestore(t *testing.T) {
 	term.expect(t, "snapshot restore -yes b.snap", exitRefused, "", "meshnode: nothing can be restored now: no majority of the voting servers answers; see: meshnode status\n")
 }
 
-func TestRestoringNamesCertificates(t *testing.T) {
-	from := kept("c1")
-	from.Secrets = map[string]spec.Secret{"tickets": {Text: "sealed:a"}, spec.ImportedPrefix + "a.example.com": {Text: "sealed:b"}, spec.ImportedPrefix + "b.example.com": {Text: "sealed:c"}}
-	have := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
-	if text := recordsText(missingRecords(have, &from)); text != "the certificate of a.example.com comes back\n" {
-		t.Error(text)
-	}
-}
-
-// TestRestoringARollout takes what served in the place of what was on its way.
-func TestRestoringARollout(t *testing.T) {
-	from := kept("c1")
-	old := from.Apps.Named("web")
-	now := old
-	now.Release, now.Command, now.Rollout = 8, []string{"node", "broken.js"}, spec.Rollout{Stable: 7}
-	from.Apps = from.Apps.With("web", now)
-	from.History = map[string][]spec.Past{"web": {{App: old}}}
-	r := restoring(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{})}, &from)
-	if !slices.Equal(r.want["web"].Command, old.Command) || len(r.notes) != 1 || !strings.Contains(r.text(), "it is release 7 that comes back") {
-		t.Errorf("%+v\n%s", r.want["web"], r.text())
-	}
-}
-
 func TestRecover(t *testing.T) {
 	plan := api.Recovery{Node: "web-2", Voters: 3, Index: 42, Others: []string{"web-4"},
 		Lost: []api.LostServer{{Node: "web-1", ID: "web-1-0a", Addr: "10.0.0.1:7946"}, {Node: "web-3", ID: "web-3-0c", Addr: "10.0.0.3:7946"}}}

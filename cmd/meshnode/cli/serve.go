@@ -12,7 +12,8 @@ import (
 
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -61,7 +62,7 @@ func (f *serveFlags) serve(ctx context.Context, c *console, in input) error {
 	}
 	in.args = append(in.args, "", "")
 	folder, port := in.args[0], in.args[1]
-	if _, err := strconv.ParseUint(folder, 10, 16); err == nil && port == "" && !exists(c.path(folder)) { // pm2 takes that for a folder
+	if _, err := strconv.ParseUint(folder, 10, 16); err == nil && port == "" && !stat.MayExist(c.path(folder)) { // pm2 takes that for a folder
 		folder, port = "", folder
 	}
 	if (f.user == "") != (f.password == "") {

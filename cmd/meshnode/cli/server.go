@@ -21,6 +21,7 @@ import (
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 )
 
 // passedNodeFlags are the node's flags that server add and server setup give to the service.
@@ -264,7 +265,7 @@ func (f *serverFlags) removeServer(ctx context.Context, c *console, word string)
 // renewSavedKey keeps the copy that server add has saved from going stale, and reports whether it has.
 func (t *target) renewSavedKey(ctx context.Context, c *console) bool {
 	r, _ := t.chosen(c) // the command has just used it
-	if r == nil || r.name == "" || !regular(c.places.contexts.KeyPath(r.name)) {
+	if r == nil || r.name == "" || !stat.IsRegular(c.places.contexts.KeyPath(r.name)) {
 		return false
 	}
 	err := (&serverFlags{context: r.name}).withCluster(ctx, c, nil, (*servers.Cluster).FetchKey)

@@ -15,9 +15,9 @@ import (
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
+	"meshnode/node/appfile"
 	"meshnode/node/bundle"
 	"meshnode/node/config"
-	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
 )
 

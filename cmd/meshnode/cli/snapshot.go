@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 )
 
@@ -73,9 +74,9 @@ type inspected struct {
 	Settings map[string]string `json:"settings"`
 	Lost     []string          `json:"lost"` // servers that were given up
 	// ReleaseBytes is the size of the releases' files, compressed.
-	ReleaseBytes int64          `json:"release_bytes"`
-	Shared       []sharedFolder `json:"shared"`
-	Missing      []string       `json:"missing"` // what could not be saved
+	ReleaseBytes int64                  `json:"release_bytes"`
+	Shared       []restore.SharedFolder `json:"shared"`
+	Missing      []string               `json:"missing"` // what could not be saved
 }
 
 type inspectedApp struct {
@@ -89,12 +90,12 @@ type inspectedApp struct {
 }
 
 func (s *snapshotFlags) inspect(c *console, path string) error {
-	from, err := openSnapshot(path)
+	from, err := restore.OpenSnapshot(path)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	state, info := from.state, from.info
+	state, info := from.State, from.Info
 	out := inspected{File: path, Written: info.ModTime().UTC().Truncate(time.Second), Cluster: state.ID, Index: state.Index, Settings: state.Settings,
 		Lost: state.Lost, Apps: []inspectedApp{}}
 	for name, app := range state.Apps.All() {
@@ -108,7 +109,7 @@ func (s *snapshotFlags) inspect(c *console, path string) error {
 		out.Settings = map[string]string{}
 	}
 	out.Lost, out.Missing = append([]string{}, out.Lost...), append([]string{}, from.Missing...)
-	out.ReleaseBytes, out.Shared = from.releaseBytes, append([]sharedFolder{}, from.shared...)
+	out.ReleaseBytes, out.Shared = from.ReleaseBytes, append([]restore.SharedFolder{}, from.Shared...)
 	if s.json {
 		return c.printJSON(out)
 	}

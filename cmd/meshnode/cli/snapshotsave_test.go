@@ -9,8 +9,10 @@ import (
 	"slices"
 	"testing"
 
+	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
+	"meshnode/node/host/stat"
 )
 
 func TestSnapshotWithSharedFiles(t *testing.T) {
@@ -36,16 +38,16 @@ func TestSnapshotWithSharedFiles(t *testing.T) {
 		path+fmt.Sprintf(": the configuration of cluster c1 at index 42, the files of its releases, 4 shared files, %d bytes\n",
 			file.Len()),
 		"warning: a file grew\nmeshnode: the snapshot lacks the files of c\n")
-	s, err := openSnapshot(path)
+	s, err := restore.OpenSnapshot(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if want := []sharedFolder{{"a", "shop", 2, 3}, {"a", "blog", 1, 3}, {"b", "blog", 1, 4}}; !slices.Equal(s.shared, want) {
-		t.Errorf("got %v, want %v", s.shared, want)
+	if want := []restore.SharedFolder{{Node: "a", Project: "shop", Files: 2, Bytes: 3}, {Node: "a", Project: "blog", Files: 1, Bytes: 3}, {Node: "b", Project: "blog", Files: 1, Bytes: 4}}; !slices.Equal(s.Shared, want) {
+		t.Errorf("got %v, want %v", s.Shared, want)
 	}
 	term = sending(file.Bytes()[:file.Len()/2])
-	if term.ends(t, "snapshot save b.snap", exitFailed, "nothing is saved"); exists(term.path("b.snap")) {
+	if term.ends(t, "snapshot save b.snap", exitFailed, "nothing is saved"); stat.MayExist(term.path("b.snap")) {
 		t.Error("half a snapshot is kept")
 	}
 }

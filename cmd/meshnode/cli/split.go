@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/identity"
+	"meshnode/cmd/meshnode/restore"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
-	"meshnode/node/config/foldername"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 
@@ -161,17 +162,17 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 	defer from.Close()
 	joined, to := firstDeployOf(ctx, client, plan.Leaves.Apps), foldername.Of(plan.Leaves.Project)
 	copies := make(map[string][]backup.Path) // by server
-	for _, p := range from.paths {
+	for _, p := range from.Paths {
 		if uses(plan.Leaves.Apps, p.Project, p.Name) {
-			if copies[p.node] = append(copies[p.node], backup.Path{Project: to, Name: p.Name}); uses(plan.Stays.Apps, p.Project, p.Name) {
+			if copies[p.Node] = append(copies[p.Node], backup.Path{Project: to, Name: p.Name}); uses(plan.Stays.Apps, p.Project, p.Name) {
 				c.say("warning: both projects have used %s on %s; remove from it, and from shared/%s, what belongs to the other one", p,
-					p.node, to)
+					p.Node, to)
 			}
 		}
 	}
 	for node, paths := range copies {
-		result, err := sendShared(ctx, client, node, paths, func(w *backup.Writer) error {
-			_, err := backup.Read(from.reader(), func(h *tar.Header, body io.Reader) error {
+		result, err := restore.SendShared(ctx, client, node, paths, func(w *backup.Writer) error {
+			_, err := backup.Read(from.Reader(), func(h *tar.Header, body io.Reader) error {
 				server, folder, rel, ok := backup.SplitShared(h.Name)
 				isOlder := h.Typeflag != tar.TypeDir && h.ModTime.Before(joined) && uses(plan.Stays.Apps, folder, rel)
 				if !ok || server != node || !uses(plan.Leaves.Apps, folder, rel) || isOlder {
@@ -196,7 +197,7 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 }
 
 // saveTemporary saves a snapshot with all shared files, which must be complete.
-func saveTemporary(ctx context.Context, client *api.Client) (*snapshotFile, error) {
+func saveTemporary(ctx context.Context, client *api.Client) (*restore.Snapshot, error) {
 	dir, err := os.MkdirTemp("", "meshnode-split")
 	if err != nil {
 		return nil, err
@@ -212,7 +213,7 @@ func saveTemporary(ctx context.Context, client *api.Client) (*snapshotFile, erro
 	}); err != nil {
 		return nil, err
 	}
-	return openSnapshot(name)
+	return restore.OpenSnapshot(name)
 }
 
 // firstDeployOf returns when the first of some apps was created; zero if that release is not kept.

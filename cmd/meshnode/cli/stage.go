@@ -9,7 +9,7 @@ import (
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

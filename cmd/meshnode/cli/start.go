@@ -11,7 +11,7 @@ import (
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

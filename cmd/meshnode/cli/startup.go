@@ -15,8 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/appfile"
 	"meshnode/node/config"
-	"meshnode/node/config/appfile"
+	"meshnode/node/host/stat"
 	"meshnode/node/host/tool"
 )
 
@@ -36,7 +37,7 @@ type boot struct {
 }
 
 func realBoot() boot {
-	b := boot{folder: "/etc/systemd/system", systemd: exists("/run/systemd/system")}
+	b := boot{folder: "/etc/systemd/system", systemd: stat.MayExist("/run/systemd/system")}
 	b.program, _ = os.Executable() // looked at when it is needed
 	if u, err := user.Current(); err == nil {
 		b.user = u.Username
@@ -102,7 +103,7 @@ func unstartupVerb() verb {
 					return err
 				}
 				path := filepath.Join(c.boot.folder, unitName)
-				if !exists(path) {
+				if !stat.MayExist(path) {
 					return c.print("there is no %s; nothing to undo", path)
 				}
 				if err := c.mayBoot("unstartup"); err != nil {

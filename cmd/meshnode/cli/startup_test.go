@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"meshnode/node/host/stat"
 )
 
 // The unit that is delivered is the one that startup writes.
@@ -90,7 +92,7 @@ func bootable(term *terminal, user string) *[]string {
 		},
 		systemctl: func(_ context.Context, args ...string) error {
 			*calls = append(*calls, strings.Join(args, " "))
-			if args[0] == "is-active" && !exists(filepath.Join(term.dir, "active")) {
+			if args[0] == "is-active" && !stat.MayExist(filepath.Join(term.dir, "active")) {
 				return errors.New("inactive")
 			}
 			return nil
@@ -115,7 +117,7 @@ func TestStartup(t *testing.T) {
 	term.expect(t, "startup -user deploy -- -join b:7946", exitDone,
 		"the node starts with this server; the one that runs keeps its old flags until: systemctl restart meshnode\n", path+" is written\n")
 	term.expect(t, "unstartup", exitDone, "meshnode.service is stopped and removed\n", "")
-	if exists(path) {
+	if stat.MayExist(path) {
 		t.Error("the unit is still there")
 	}
 	if d := cmp.Diff(append(slices.Repeat([]string{"is-active --quiet meshnode.service", "daemon-reload", "enable meshnode.service", "start --no-block meshnode.service"}, 2),
@@ -172,7 +174,7 @@ func TestStartupTwiceAsksForNoRestart(t *testing.T) {
 	term.ends(t, "startup -print", exitDone, "PATH=/last")
 	term.boot.systemctl = func(context.Context, ...string) error { return errors.New("no bus") }
 	term.ends(t, "startup", exitFailed, "no bus")
-	if term.ends(t, "unstartup", exitFailed, "no bus"); !exists(term.path(unitName)) {
+	if term.ends(t, "unstartup", exitFailed, "no bus"); !stat.MayExist(term.path(unitName)) {
 		t.Error("the unit of a service that still runs was removed")
 	}
 }

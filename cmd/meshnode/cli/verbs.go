@@ -14,8 +14,8 @@ import (
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
+	"meshnode/node/appfile"
 	"meshnode/node/config"
-	"meshnode/node/config/appfile"
 	"meshnode/store/spec"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
-	"meshnode/node/config/foldername"
+	"meshnode/node/appfile"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

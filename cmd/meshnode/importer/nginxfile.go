@@ -3,10 +3,11 @@ package importer
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"meshnode/node/host/stat"
 )
 
 // mark is what a word of an nginx.conf is beside text.
@@ -204,11 +205,6 @@ func (p *nginxParser) directive(name nginxWord) (directive, error) {
 	}
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
 // include reads the files that a directive names. Those that come with NGINX hold nothing that matters here, and may be missing: people copy their own
 // files alone.
 func (p *nginxParser) include(d directive) ([]directive, error) {
@@ -220,7 +216,7 @@ func (p *nginxParser) include(d directive) ([]directive, error) {
 	if folder := filepath.Dir(d.arg(0)); len(paths) == 0 && !strings.Contains(folder, "modules") {
 		// An empty folder is usual. One that was not copied may have held access rules.
 		there, _ := p.files.found(p.files.folder, directive{args: []string{folder}})
-		if len(there) == 1 && !exists(there[0]) {
+		if len(there) == 1 && !stat.Exists(there[0]) {
 			out = append(out, d)
 		}
 	}

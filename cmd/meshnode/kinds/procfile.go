@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 )
 
 // Process is a line of a Procfile.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/host/stat"
 	"meshnode/store/wholefile"
 )
 
@@ -43,7 +44,7 @@ func (r BuildRecord) End(variables []string, succeeded bool) {
 
 func (r BuildRecord) write(text string) {
 	dir := filepath.Dir(string(r))
-	if home := filepath.Dir(filepath.Dir(dir)); r != "" && exists(home) && os.MkdirAll(dir, 0o700) == nil {
+	if home := filepath.Dir(filepath.Dir(dir)); r != "" && stat.MayExist(home) && os.MkdirAll(dir, 0o700) == nil {
 		_ = wholefile.Write(string(r), []byte(text), 0o600) // without it, only the times of files count
 	}
 }

@@ -9,8 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/appfile"
-	"meshnode/node/config/shellline"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
+	"meshnode/node/text/shellline"
 )
 
 // HasBuildScript reports whether the package.json in a folder can build it.
@@ -18,7 +19,7 @@ func HasBuildScript(dir string) bool { return findBuildScript(dir) != "" }
 
 func findBuildScript(dir string) string {
 	m, _ := ReadManifest(dir) // it need not be a project of Node.js
-	return shellline.BuildScript(m.Scripts, regular(filepath.Join(dir, "Procfile")))
+	return shellline.BuildScript(m.Scripts, stat.IsRegular(filepath.Join(dir, "Procfile")))
 }
 
 // findBuilds returns the folders whose script "build" runs, in their order. That of the project in own stands for those of its apps.

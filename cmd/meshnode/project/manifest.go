@@ -9,7 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/plaintext"
+	"meshnode/node/host/stat"
+	"meshnode/node/text/plaintext"
 	"meshnode/store/spec"
 )
 
@@ -51,7 +52,7 @@ func ReadManifest(folder string) (m Manifest, err error) {
 // Start is the script of an app, with its arguments: that of npm start, which is run without npm where it is a file for Node.js, and
 // nothing stands before or behind it. With unbuilt, that file may come of a build.
 func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string) {
-	has := func(name string) bool { return name != "" && regular(filepath.Join(dir, name)) }
+	has := func(name string) bool { return name != "" && stat.IsRegular(filepath.Join(dir, name)) }
 	line := m.Scripts["start"]
 	words := strings.Fields(line)
 	switch {
@@ -61,7 +62,7 @@ func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string)
 		return words[1], words[2:]
 	case !unbuilt && nextStart.MatchString(line) && m.IsStandalone(dir):
 		return "server.js", []string{}
-	case exists(filepath.Join(dir, plugAndPlay)):
+	case stat.MayExist(filepath.Join(dir, plugAndPlay)):
 		return Yarn(dir), []string{"start"}
 	default:
 		return "npm", []string{"start"}
@@ -79,7 +80,7 @@ func (m Manifest) Start(dir string, unbuilt bool) (script string, args []string)
 
 // IsStandalone reports whether a folder is what next build makes with output: standalone. It has neither sources nor all packages.
 func (m Manifest) IsStandalone(dir string) bool {
-	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
+	has := func(name string) bool { return stat.MayExist(filepath.Join(dir, name)) }
 	return strings.Contains(ReadText(dir, "server.js"), "__NEXT_PRIVATE_STANDALONE_CONFIG") &&
 		ReadText(dir, "next.config.js", "next.config.mjs", "next.config.ts") == "" || has("server.js") &&
 		nextStart.MatchString(m.Scripts["start"]) && !slices.ContainsFunc([]string{"node_modules/next/dist/bin", "app", "pages", "src"},
@@ -96,15 +97,10 @@ var ownYarn = regexp.MustCompile(`(?m)^yarnPath:\s*"?([^"\s]+)`)
 // Yarn is the program of that name, which many projects bring along.
 func Yarn(dir string) string {
 	text, err := os.ReadFile(filepath.Join(dir, ".yarnrc.yml"))
-	if own := ownYarn.FindSubmatch(text); err == nil && own != nil && regular(filepath.Join(dir, string(own[1]))) {
+	if own := ownYarn.FindSubmatch(text); err == nil && own != nil && stat.IsRegular(filepath.Join(dir, string(own[1]))) {
 		return string(own[1])
 	}
 	return "yarn"
-}
-
-func regular(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.Mode().IsRegular()
 }
 
 // WarnOfStandalone says what next build leaves out of the folder that it makes with output: standalone.
@@ -114,7 +110,7 @@ func (p *Project) WarnOfStandalone(app spec.App) {
 			dir = filepath.Dir(dir)
 		}
 		built := filepath.Join(dir, ".next")
-		if exists(filepath.Join(built, "required-server-files.json")) && strings.Contains(dir+"/", "/standalone/") && !exists(filepath.Join(built, "static")) {
+		if stat.MayExist(filepath.Join(built, "required-server-files.json")) && strings.Contains(dir+"/", "/standalone/") && !stat.MayExist(filepath.Join(built, "static")) {
 			p.Say("warning: %s has no scripts and styles for browsers: next build leaves them outside; copy .next/static to %s, "+
 				"and public to %s", app.Name, built, dir)
 			return

@@ -11,7 +11,8 @@ import (
 	"strings"
 
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 )
 
 // CheckModules says why the installed packages are not those that the project names; empty if they are. Packages for development and
@@ -35,7 +36,7 @@ func (p *Project) HasPackagesHere() bool {
 }
 
 func lacksInstall(dir string) bool {
-	return !exists(filepath.Join(dir, "node_modules")) && !exists(filepath.Join(dir, plugAndPlay))
+	return !stat.MayExist(filepath.Join(dir, "node_modules")) && !stat.MayExist(filepath.Join(dir, plugAndPlay))
 }
 
 // needsPackages reports whether a package that is installed in a folder needs others to run.
@@ -53,13 +54,13 @@ func (p *Project) needsPackages(dir string) bool {
 
 func (p *Project) findMissingPackage(top string) string {
 	for _, dir := range p.listAppFolders() {
-		if exists(filepath.Join(top, plugAndPlay)) || !appfile.Within(top, dir) {
+		if stat.MayExist(filepath.Join(top, plugAndPlay)) || !appfile.Within(top, dir) {
 			continue
 		}
 		m, _ := ReadManifest(dir)
 		for _, name := range slices.Sorted(maps.Keys(m.Needs)) {
 			at := dir
-			for at != "/" && !exists(filepath.Join(at, "node_modules", name)) {
+			for at != "/" && !stat.MayExist(filepath.Join(at, "node_modules", name)) {
 				at = filepath.Dir(at)
 			}
 			if at == "/" {
@@ -117,7 +118,7 @@ func differsFromLock(dir, name, lock string) bool {
 			Dev, Optional, DevOptional, Peer, Link bool
 		}
 	}
-	if !strings.HasSuffix(name, ".json") || !exists(filepath.Join(dir, "node_modules/.package-lock.json")) {
+	if !strings.HasSuffix(name, ".json") || !stat.MayExist(filepath.Join(dir, "node_modules/.package-lock.json")) {
 		return false // another manager has installed, in its own layout
 	}
 	_ = json.Unmarshal([]byte(lock), &npm) // then it lists nothing

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 )
 
 // HasBuild reports whether a server would run a script "build" for the project.
@@ -44,7 +45,7 @@ func (p *Project) ListNeeded() (paths []string) {
 // FindMissing returns the first of ListNeeded that does not exist.
 func (p *Project) FindMissing() string {
 	for _, name := range p.ListNeeded() {
-		if !exists(name) {
+		if !stat.MayExist(name) {
 			return name
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/node/bundle"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -105,8 +106,8 @@ func TestChunkCacheIsKeptForThirtyDays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if ChunkCache(cache, "/c"); !exists(fresh) || exists(old) || !exists(other) {
-		t.Errorf("got fresh %t, old %t, other %t; want only the old cache removed", exists(fresh), exists(old), exists(other))
+	if ChunkCache(cache, "/c"); !stat.MayExist(fresh) || stat.MayExist(old) || !stat.MayExist(other) {
+		t.Errorf("got fresh %t, old %t, other %t; want only the old cache removed", stat.MayExist(fresh), stat.MayExist(old), stat.MayExist(other))
 	}
 	if got := ChunkCache("", "/a"); got != "" {
 		t.Errorf("got %q without a cache folder, want none", got)

@@ -14,7 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -137,7 +138,7 @@ func (s *folderScan) walk() {
 			s.ignored[rel] && (runs || outputFolder.MatchString(name) || ignoredOutput.MatchString(name)):
 			s.addOutput(scope, rel, entry.IsDir(), runs)
 		case s.ignored[rel] || name[0] == '.' || !entry.IsDir() && (noSource.MatchString(rel) || dataFile.MatchString(name)):
-		case entry.IsDir() && regular(filepath.Join(full, "package.json")):
+		case entry.IsDir() && stat.IsRegular(filepath.Join(full, "package.json")):
 			scopes[rel] = rel
 			return nil
 		default:
@@ -207,7 +208,7 @@ func (s *folderScan) findStale(last output) string {
 		since := "--since=" + last.at.Format(time.RFC3339)
 		for _, name := range append(s.git("diff", "HEAD", "--relative", "--name-only", "--no-renames", "--diff-filter=D"),
 			s.git("log", since, "--relative", "--format=", "--name-only", "--no-renames", "--diff-filter=D", "--", ".")...) {
-			if top, _, _ := strings.Cut(name, "/"); name[0] != '.' && !noSource.MatchString(name) && !exists(filepath.Join(s.dir, top)) {
+			if top, _, _ := strings.Cut(name, "/"); name[0] != '.' && !noSource.MatchString(name) && !stat.MayExist(filepath.Join(s.dir, top)) {
 				return name + " was removed since the build"
 			}
 		}

@@ -7,15 +7,16 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/appfile"
 	"meshnode/node/bundle"
-	"meshnode/node/config/appfile"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
 // HasOwnNode reports whether the project brings its Node.js.
 func (p *Project) HasOwnNode() bool {
 	for dir := filepath.Join(p.Root, p.Within); appfile.Within(p.InstallRoot(), dir) && dir != "/"; dir = filepath.Dir(dir) {
-		if regular(filepath.Join(dir, bundle.OwnNode)) {
+		if stat.IsRegular(filepath.Join(dir, bundle.OwnNode)) {
 			return true
 		}
 	}

@@ -1,17 +1,16 @@
 package project
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"meshnode/node/appfile"
 	"meshnode/node/bundle"
-	"meshnode/node/config/appfile"
-	"meshnode/node/config/plaintext"
+	"meshnode/node/host/stat"
+	"meshnode/node/text/plaintext"
 	"meshnode/store/spec"
 )
 
@@ -19,7 +18,7 @@ import (
 // where the same is in the
 // project, in api, else at the project's top.
 func (p *Project) FindFolder(app spec.App, home string) spec.App {
-	if exists(app.Dir) || strings.HasPrefix(app.Dir, home+"/") {
+	if stat.MayExist(app.Dir) || strings.HasPrefix(app.Dir, home+"/") {
 		return app
 	}
 	dir, rest := home, strings.TrimPrefix(app.Dir, "/")
@@ -60,7 +59,7 @@ func (p *Project) Localize(app spec.App) spec.App {
 	default:
 		app = app.Moved(spec.InRelease, top)
 	}
-	if !exists(app.Dir) {
+	if !stat.MayExist(app.Dir) {
 		app.Dir = top
 	}
 	if len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/"+bundle.OwnNode) { // UseOwnNode looks whether it still has one
@@ -71,7 +70,7 @@ func (p *Project) Localize(app spec.App) spec.App {
 
 // RunsIn reports whether all is there that the command of an app names in a folder.
 func RunsIn(app spec.App, root string) bool {
-	return !slices.ContainsFunc(app.Command, func(word string) bool { return strings.HasPrefix(word, root+"/") && !exists(word) })
+	return !slices.ContainsFunc(app.Command, func(word string) bool { return strings.HasPrefix(word, root+"/") && !stat.MayExist(word) })
 }
 
 // InRelease is an app with the paths that it has in the folder of a release. What it prints stays from one release to the next.
@@ -85,15 +84,10 @@ func InRelease(app spec.App, root string) spec.App {
 // Related reports whether one of two folders is in the other.
 func Related(a, b string) bool { return appfile.Within(a, b) || appfile.Within(b, a) }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
 // ReadText returns the text of the first of some files that a folder has; empty if it has none.
 func ReadText(dir string, names ...string) string {
 	for _, name := range names {
-		if name = filepath.Join(dir, name); regular(name) {
+		if name = filepath.Join(dir, name); stat.IsRegular(name) {
 			text, _ := os.ReadFile(name) // the tool that needs it reports that
 			return strings.ReplaceAll(string(plaintext.Of(text)), "\r\n", "\n")
 		}

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -72,6 +73,6 @@ var otherLinker = regexp.MustCompile(`(?m)^nodeLinker:\s*["']?(node-modules|pnpm
 // UsesPlugAndPlay reports whether an install leaves the package in a folder without node_modules.
 func UsesPlugAndPlay(dir string) bool {
 	dir = (&Project{Root: dir}).InstallRoot()
-	return exists(filepath.Join(dir, plugAndPlay)) ||
+	return stat.MayExist(filepath.Join(dir, plugAndPlay)) ||
 		strings.Contains(ReadText(dir, "yarn.lock"), "\n__metadata:") && !otherLinker.MatchString(ReadText(dir, ".yarnrc.yml"))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -56,7 +57,7 @@ func (p Project) Check() error {
 		case !filepath.IsLocal(inside):
 			return fmt.Errorf("%s runs in %s, which is not in the folder that is deployed, %s; deploy one that has both", app.Name, app.Dir,
 				p.Root)
-		case !exists(app.Dir) && !p.OnServer && !p.Unbuilt:
+		case !stat.MayExist(app.Dir) && !p.OnServer && !p.Unbuilt:
 			return fmt.Errorf("there is no folder %s", app.Dir)
 		case strayed(scriptOf(app.Command), p.Root):
 			return fmt.Errorf("%s is not in the folder that is deployed, %s; go to the project's folder, and name it from there",
@@ -79,7 +80,7 @@ func scriptOf(command []string) string {
 // strayed reports whether a script lies outside the folder.
 func strayed(script, root string) bool {
 	inside, err := filepath.Rel(root, script)
-	return filepath.IsAbs(script) && regular(script) && (err != nil || !filepath.IsLocal(inside))
+	return filepath.IsAbs(script) && stat.IsRegular(script) && (err != nil || !filepath.IsLocal(inside))
 }
 
 // ScriptName is what an app of a script is called that has no other name.

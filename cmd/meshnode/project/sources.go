@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/appfile"
 	"meshnode/node/bundle"
-	"meshnode/node/config/appfile"
-	"meshnode/node/config/plaintext"
+	"meshnode/node/host/stat"
 	"meshnode/node/host/tool"
+	"meshnode/node/text/plaintext"
 	"meshnode/store/spec"
 )
 
@@ -29,7 +30,7 @@ type ServerBuild struct {
 // listLockFiles returns those of a folder, the one that counts first.
 func listLockFiles(dir string) []string {
 	return slices.DeleteFunc([]string{"pnpm-lock.yaml", "yarn.lock", "npm-shrinkwrap.json", "package-lock.json", "bun.lock", "bun.lockb"},
-		func(name string) bool { return !regular(filepath.Join(dir, name)) })
+		func(name string) bool { return !stat.IsRegular(filepath.Join(dir, name)) })
 }
 
 func hasLockFile(dir string) bool { return len(listLockFiles(dir)) > 0 }
@@ -37,7 +38,7 @@ func hasLockFile(dir string) bool { return len(listLockFiles(dir)) > 0 }
 // InstallRoot is the folder that holds the project's packages: its own, or the top of its workspace.
 func (p *Project) InstallRoot() string {
 	if top := workspaceOf(p.Root); top != "" && !hasLockFile(p.Root) &&
-		(hasLockFile(top) || !exists(filepath.Join(p.Root, "node_modules"))) {
+		(hasLockFile(top) || !stat.MayExist(filepath.Join(p.Root, "node_modules"))) {
 		return top
 	}
 	return p.Root

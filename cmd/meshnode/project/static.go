@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

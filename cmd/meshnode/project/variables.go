@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
 

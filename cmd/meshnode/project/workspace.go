@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
+	"meshnode/node/host/stat"
 )
 
 // An app of an npm, pnpm or yarn workspace has its packages in folders above its own. Where it needs them, the workspace is deployed.
@@ -25,7 +26,7 @@ func workspaceOf(dir string) string {
 // IsWorkspace reports whether a folder is the top of a workspace.
 func IsWorkspace(dir string) bool {
 	m, _ := ReadManifest(dir)
-	return len(m.Workspaces) > 0 || regular(filepath.Join(dir, "pnpm-workspace.yaml"))
+	return len(m.Workspaces) > 0 || stat.IsRegular(filepath.Join(dir, "pnpm-workspace.yaml"))
 }
 
 // inner is the project's folder in its workspace; "" without one.
@@ -85,7 +86,7 @@ func outside(dir, root, top string) string {
 			}
 		}
 	}
-	if exists(filepath.Join(top, plugAndPlay)) && !exists(filepath.Join(root, plugAndPlay)) && len(needs) > 0 {
+	if stat.MayExist(filepath.Join(top, plugAndPlay)) && !stat.MayExist(filepath.Join(root, plugAndPlay)) && len(needs) > 0 {
 		return slices.Sorted(maps.Keys(needs))[0]
 	}
 	return ""

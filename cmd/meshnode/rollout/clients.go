@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/node/api"
-	"meshnode/node/config/appfile"
+	"meshnode/node/appfile"
 )
 
 // checkReachable fails if an app runs, but a client address is not open on some server. With tell, it also notes where the app itself

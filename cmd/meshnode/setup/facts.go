@@ -17,6 +17,7 @@ import (
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/api"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 )
 
 const keyFile = "cluster.key"
@@ -54,7 +55,7 @@ func (m Machine) inspect(ctx context.Context, _ api.None) (f Facts, err error) {
 	return f, err
 }
 
-func (m Machine) hasState() bool { return exists(filepath.Join(m.DataDir, "raft", "raft.db")) }
+func (m Machine) hasState() bool { return stat.Exists(filepath.Join(m.DataDir, "raft", "raft.db")) }
 
 func (m Machine) askStatus(ctx context.Context) api.Status {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
@@ -75,7 +76,7 @@ func (m Machine) findObstacles(ctx context.Context) (found []string) {
 	if err := m.checkNodeJS(ctx); err != nil {
 		found = append(found, err.Error())
 	}
-	if !exists("/run/systemd/system") {
+	if !stat.Exists("/run/systemd/system") {
 		found = append(found, "systemd does not run it; have its init system run: meshnode -isolate -join ADDRESS")
 	}
 	if len(listMissingPackages()) > 0 && findProgram("apt-get")+findProgram("dnf") == "" {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/node/api"
 	"meshnode/node/config"
+	"meshnode/node/host/stat"
 	"meshnode/node/host/tool"
 )
 
@@ -55,16 +55,11 @@ func (m Machine) runLocked(ctx context.Context, do func() error) error {
 // findProgram returns "" if the service would not find a program.
 func findProgram(name string) string {
 	for _, dir := range filepath.SplitList(systemPath) {
-		if path := filepath.Join(dir, name); exists(path) {
+		if path := filepath.Join(dir, name); stat.Exists(path) {
 			return path
 		}
 	}
 	return ""
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // runCommand returns a command's output. Its error has the command's last lines.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/host/stat"
 )
 
 // lockLimit is how long the updates after a first boot may keep the package manager.
@@ -27,7 +28,7 @@ func listMissingPackages() (names []string) {
 	if findProgram("npm") == "" {
 		names = append(names, "npm")
 	}
-	if findProgram("apt-get") != "" && !exists("/etc/ssl/certs/ca-certificates.crt") {
+	if findProgram("apt-get") != "" && !stat.Exists("/etc/ssl/certs/ca-certificates.crt") {
 		names = append(names, "ca-certificates")
 	}
 	return names

@@ -15,7 +15,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"meshnode/node/config/plaintext"
+	"meshnode/node/text/plaintext"
 )
 
 const (

@@ -23,6 +23,7 @@ import (
 	"meshnode/node/cluster/join"
 	"meshnode/node/config"
 	"meshnode/node/control"
+	"meshnode/node/host/stat"
 )
 
 // visitor is the identity of who looks from a server that has no node. No server has it: theirs end in eight digits.
@@ -82,7 +83,7 @@ func advertised(ctx context.Context, s *config.Settings) error {
 // place looks at where a data folder is, or is to be made.
 func place(node, dir string) []api.Check {
 	there := dir
-	for !exists(there) && there != filepath.Dir(there) {
+	for !stat.MayExist(there) && there != filepath.Dir(there) {
 		there = filepath.Dir(there)
 	}
 	out := folder(node, there)
@@ -97,11 +98,6 @@ func notYours(subject, node, what string) api.Check {
 	c := unknown(subject, node, what)
 	c.Remedy = "type it as root or as the node's user"
 	return c
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, os.ErrNotExist)
 }
 
 // without looks at other servers without the cluster key: whether they are there is all that they tell.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/config/secretfile"
+	"meshnode/node/secrets/secretfile"
 )
 
 // Assets are the hashed files of sites' other releases.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/config/secretfile"
+	"meshnode/node/secrets/secretfile"
 )
 
 // content is what is known of a file's bytes. Builds with fixed times change them, and neither time nor size.

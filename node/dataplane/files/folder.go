@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/config/secretfile"
 	"meshnode/node/host/rights"
+	"meshnode/node/secrets/secretfile"
 )
 
 // index is the file that a folder is answered with.

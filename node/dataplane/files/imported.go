@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/config/secretfile"
+	"meshnode/node/secrets/secretfile"
 )
 
 // importsEvery is how long the list of imported files is used before the app files are read again.

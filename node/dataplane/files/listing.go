@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config/secretfile"
 	"meshnode/node/host/rights"
+	"meshnode/node/secrets/secretfile"
 )
 
 // listedMost is how many names one page shows (count).

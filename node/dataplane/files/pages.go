@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/config/secretfile"
 	"meshnode/node/host/rights"
+	"meshnode/node/secrets/secretfile"
 )
 
 const (

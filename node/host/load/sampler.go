@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/config/clock"
 	"meshnode/node/host/procfs"
+	"meshnode/store/tick"
 )
 
 const (
@@ -64,7 +64,7 @@ func NewSampler(root string, pids func() []int) *Sampler {
 func (s *Sampler) Run(ctx context.Context) {
 	for {
 		s.sample(time.Now())
-		wait := clock.UntilTick(Every)
+		wait := tick.Until(Every)
 		if wait < Every/2 { // the kernel counts in steps of 10 ms, which would distort a short sample
 			wait += Every
 		}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"meshnode/node/host/waittest"
 )
 
 // stage names the folder in which nodes of these tests leave marks.
@@ -219,7 +221,7 @@ func (th *theatre) told(state string) (n int) {
 // mark waits for a mark and returns the number in it.
 func (th *theatre) mark(name string) (pid int) {
 	th.t.Helper()
-	waitUntil(th.t, name, func() bool {
+	waittest.Until(th.t, patience, name, func() bool {
 		b, err := os.ReadFile(filepath.Join(th.dir, name))
 		if err == nil {
 			pid, err = strconv.Atoi(strings.TrimSpace(string(b)))
@@ -250,7 +252,7 @@ func (th *theatre) outcome() (o Outcome) {
 	th.k.attach(ours, 0)
 	c := newClient(conn)
 	defer c.Close()
-	waitUntil(th.t, "the upgrade is over", func() bool {
+	waittest.Until(th.t, patience, "the upgrade is over", func() bool {
 		if o, err = c.Outcome(); err != nil {
 			th.t.Fatal(err)
 		}
@@ -306,17 +308,4 @@ func join(t *testing.T, k *Keeper) *Client {
 	c := newClient(conn)
 	t.Cleanup(c.Close)
 	return c
-}
-
-func waitUntil(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for late := time.After(patience); !cond(); {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("%s: not within %s", what, patience)
-		}
-	}
 }

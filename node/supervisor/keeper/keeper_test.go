@@ -20,6 +20,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/waittest"
 )
 
 // patience bounds every wait of these tests.
@@ -283,7 +285,7 @@ func TestEndedWhileNobodyListens(t *testing.T) {
 	<-turn
 	first.Close()
 	w.Close() // only now it ends
-	waitUntil(t, "the worker has ended", func() bool { return hasEnded(pid) })
+	waittest.Until(t, patience, "the worker has ended", func() bool { return hasEnded(pid) })
 	second := join(t, k)
 	turn <- struct{}{}
 	kept, err := second.Kept()
@@ -326,7 +328,7 @@ func TestGroupOfAWorker(t *testing.T) {
 	if err := syscall.Kill(-pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(t, "the group has ended", func() bool { return !c.GroupLives(pid) })
+	waittest.Until(t, patience, "the group has ended", func() bool { return !c.GroupLives(pid) })
 	if _, err := os.Stat(filepath.Join("/proc", strconv.Itoa(child))); err == nil {
 		t.Error("its child was not reaped")
 	}

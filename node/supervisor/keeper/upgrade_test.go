@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"meshnode/node/host/waittest"
 )
 
 // patient are limits that no test reaches; hasty has one of them run out.
@@ -32,7 +34,7 @@ func TestNodeThatIsKilledComesBack(t *testing.T) {
 		}
 		th.lives()
 	}
-	waitUntil(t, "the watchdog is told", func() bool { return th.told("WATCHDOG=1") > 1 })
+	waittest.Until(t, patience, "the watchdog is told", func() bool { return th.told("WATCHDOG=1") > 1 })
 	th.cancel()
 	if code := th.end(); code != 0 {
 		t.Errorf("exit code %d", code)
@@ -52,7 +54,7 @@ func TestNodeThatNeverServes(t *testing.T) {
 		}
 	}
 	th := open(t, "mute", "", patient)
-	waitUntil(t, "it runs", func() bool { return th.told("WATCHDOG=1") > 0 })
+	waittest.Until(t, patience, "it runs", func() bool { return th.told("WATCHDOG=1") > 0 })
 	th.cancel()
 	if code := th.end(); code != 0 {
 		t.Errorf("mute: exit code %d", code)
@@ -100,13 +102,13 @@ func TestUpgradeThatFails(t *testing.T) {
 			old := th.mark("serves-first")
 			if c.yields {
 				th.mark("serves-yield")
-				waitUntil(t, "the former binary serves again", func() bool { return th.told("READY=1") > 1 || th.has("serves-refused") })
+				waittest.Until(t, patience, "the former binary serves again", func() bool { return th.told("READY=1") > 1 || th.has("serves-refused") })
 			}
 			if got := th.outcome(); !strings.Contains(got.Error, c.why) {
 				t.Errorf("outcome %q, want %q", got.Error, c.why)
 			}
 			if c.yields {
-				waitUntil(t, "another process serves", func() bool { return th.mark("serves-ready") != old })
+				waittest.Until(t, patience, "another process serves", func() bool { return th.mark("serves-ready") != old })
 			} else if now := th.mark("serves-ready"); now != old {
 				t.Errorf("the node was %d and is %d", old, now)
 			}
@@ -122,7 +124,7 @@ func TestNodeThatClings(t *testing.T) {
 	th := open(t, "clings", "next", hasty(func(l *limits) { l.yield = 300 * time.Millisecond }))
 	old := th.mark("clings-first")
 	th.mark("clings-yield")
-	waitUntil(t, "another process serves", func() bool { return th.mark("clings-ready") != old })
+	waittest.Until(t, patience, "another process serves", func() bool { return th.mark("clings-ready") != old })
 	th.lives()
 	th.cancel()
 	th.end()
@@ -166,7 +168,7 @@ func TestNodeThatCannotBeTalkedTo(t *testing.T) {
 	th := open(t, "babbles", "", patient)
 	first := th.mark("babbles-ready")
 	th.forget("babbles-ready")
-	waitUntil(t, "another one", func() bool { return th.has("babbles-ready") && th.mark("babbles-ready") != first })
+	waittest.Until(t, patience, "another one", func() bool { return th.has("babbles-ready") && th.mark("babbles-ready") != first })
 	th.lives()
 	th.cancel()
 	th.end()

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/waittest"
 )
 
 // What a worker and the processes below it have goes to a successor as one, also who asks only then.
@@ -125,7 +127,7 @@ func TestFamilyIsBounded(t *testing.T) {
 	for range cap(peers) {
 		peers = append(peers, visitor(t, f))
 	}
-	eventually(t, "refusals", func() bool { return f.Refused() > 0 })
+	waittest.Until(t, limit, "refusals", func() bool { return f.Refused() > 0 })
 	fields := `"address":null,"port":3000,"addressType":4`
 	if r := peers[0].query("1", fields); r["errno"] != nil {
 		t.Errorf("listen: %v", r)
@@ -134,7 +136,7 @@ func TestFamilyIsBounded(t *testing.T) {
 		t.Errorf("the same port in another process: %v", r)
 	}
 	peers[0].conn.Close()
-	eventually(t, "the port free again", func() bool { return peers[1].query("2", fields)["errno"] == nil })
+	waittest.Until(t, limit, "the port free again", func() bool { return peers[1].query("2", fields)["errno"] == nil })
 }
 
 // The node is killed, and the next one knows of the worker's processes only where they look for it.

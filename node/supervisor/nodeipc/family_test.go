@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"os/exec"
 	"testing"
+
+	"meshnode/node/host/waittest"
 )
 
 // served checks that a server of the worker answers on key through a passed connection, and that the worker then ends when it is told to.
@@ -123,7 +125,7 @@ func TestNodeServerThatCannotAsk(t *testing.T) {
 				if (process.env.BROKEN) require('net').Socket.prototype.connect = function () { return this; }; // and so has no handle
 				require('net').createServer((s) => s.end('by myself')).listen(%d, '127.0.0.1');`, port)
 			w := startTree(t, false, exec.Command("sh", "-c", prefix+"node "+script(t, "own.js", text)+"; :"))
-			eventually(t, "answer", func() bool {
+			waittest.Until(t, limit, "answer", func() bool {
 				c, err := net.DialTimeout("tcp4", fmt.Sprint("127.0.0.1:", port), limit)
 				if err != nil {
 					return false

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/waittest"
 )
 
 // reporting is an app that talks to its own primary, as another may, and whose clients say how long a request takes.
@@ -68,7 +70,7 @@ func (w *worker) says(what string, want func(Load) bool) {
 			w.t.Logf("last report: %+v", w.rec.load.Load())
 		}
 	}()
-	eventually(w.t, what, func() bool { l := w.rec.load.Load(); return l != nil && want(*l) })
+	waittest.Until(w.t, limit, what, func() bool { l := w.rec.load.Load(); return l != nil && want(*l) })
 }
 
 func dialKept(t *testing.T, addr string) net.Conn {
@@ -219,18 +221,18 @@ func TestNodeSaysThatTheAppHasALimit(t *testing.T) {
 func TestNodeReportsItsEventLoop(t *testing.T) {
 	w, _, addr := startOwn(t, reporting)
 	w.says("idle", func(l Load) bool { return l.Idle > 0 })
-	eventually(t, "a low figure", func() bool { share, ok := w.fam.Busy(); return ok && share < 0.2 })
+	waittest.Until(t, limit, "a low figure", func() bool { share, ok := w.fam.Busy(); return ok && share < 0.2 })
 	c := dialKept(t, addr)
 	before := w.rec.loads.Load()
 	gate := filepath.Join(t.TempDir(), "gate")
 	fmt.Fprintf(c, "GET /0 HTTP/1.1\r\nHost: x\r\nGate: %s\r\n\r\n", gate)
-	eventually(t, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
-	eventually(t, "a high figure", func() bool { share, _ := w.fam.Busy(); return share > 0.5 })
+	waittest.Until(t, limit, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
+	waittest.Until(t, limit, "a high figure", func() bool { share, _ := w.fam.Busy(); return share > 0.5 })
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	answered(t, c)
-	eventually(t, "words again", func() bool { return w.fam.Awaited() < QuietAfter && w.rec.loads.Load() > before })
+	waittest.Until(t, limit, "words again", func() bool { return w.fam.Awaited() < QuietAfter && w.rec.loads.Load() > before })
 	if w.rec.pulses.Load() == 0 {
 		t.Error("the watcher was told of no report")
 	}
@@ -250,12 +252,12 @@ func TestQuietIsOfThoseThatReport(t *testing.T) {
 	rec := newRecorder(nil)
 	ch, p, _ := connect(t, rec)
 	p.say(`{"cmd":"NODE_MESHNODE","act":"hello","version":1}`)
-	eventually(t, "hello", ch.Preloaded)
+	waittest.Until(t, limit, "hello", ch.Preloaded)
 	if _, ok := ch.Busy(); ok || ch.Awaited() != 0 || ch.reports() {
 		t.Error("it never reported")
 	}
 	p.say(`{"cmd":"NODE_MESHNODE","act":"load","load":{"open":3,"taken":{"k":4},"active":25,"idle":75}}`)
-	eventually(t, "report", func() bool { return rec.load.Load() != nil })
+	waittest.Until(t, limit, "report", func() bool { return rec.load.Load() != nil })
 	if l := rec.load.Load(); l.Open != 3 || l.Taken["k"] != 4 || !ch.reports() {
 		t.Errorf("heard %+v", l)
 	}
@@ -271,7 +273,7 @@ func TestRestingWorkerReportsOnlyWhenPinged(t *testing.T) {
 		if err := errors.Join(w.fam.SetResting(true), w.fam.Ping()); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the answer to the ping", func() bool { return w.fam.Silent() == 0 })
+		waittest.Until(t, limit, "the answer to the ping", func() bool { return w.fam.Silent() == 0 })
 	}
 	w.says("a first report", func(l Load) bool { return l.Idle > 0 })
 	rest()
@@ -288,7 +290,7 @@ func TestRestingWorkerReportsOnlyWhenPinged(t *testing.T) {
 	if err := w.fam.SetResting(false); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "regular reports", func() bool { return w.rec.loads.Load() > before+2 })
+	waittest.Until(t, limit, "regular reports", func() bool { return w.rec.loads.Load() > before+2 })
 
 	rest()
 	fmt.Fprint(dialKept(t, addr), "GET /60000 HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -296,7 +298,7 @@ func TestRestingWorkerReportsOnlyWhenPinged(t *testing.T) {
 	if err := w.fam.SetResting(false); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
+	waittest.Until(t, limit, "silence", func() bool { return w.fam.Awaited() >= QuietAfter })
 }
 
 func TestBlockedWorkerStaysQuietWhenItsAppTurnsIdle(t *testing.T) {

@@ -10,17 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// eventually polls what the clock or another process brings about.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for until := time.Now().Add(limit); !cond(); <-time.After(time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatalf("%s: not within %s", what, limit)
-		}
-	}
-}
+	"meshnode/node/host/waittest"
+)
 
 const endless = `
 	process.on('message', (m) => process.send(['the app sees', m]));
@@ -44,7 +36,7 @@ func TestNodeBlockedWorkerOwesItsSignOfLife(t *testing.T) {
 			w.fam.mu.Lock()
 			ch := w.fam.holder[key][0]
 			w.fam.mu.Unlock()
-			eventually(t, "hello of the preload", ch.Preloaded)
+			waittest.Until(t, limit, "hello of the preload", ch.Preloaded)
 			kept := w.open(key)
 			for range 5 {
 				if err := w.fam.Ping(); err != nil {
@@ -53,13 +45,13 @@ func TestNodeBlockedWorkerOwesItsSignOfLife(t *testing.T) {
 				if body, _ := w.get(kept); body != "hello" {
 					t.Errorf("answer %q", body)
 				}
-				eventually(t, "sign of life", func() bool { return w.fam.Silent() == 0 })
+				waittest.Until(t, limit, "sign of life", func() bool { return w.fam.Silent() == 0 })
 			}
 			if _, err := kept.c.Write([]byte("GET /hang HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 				t.Fatal(err)
 			}
 			// The ping may be answered just before the request is read: it is asked again until nothing comes.
-			eventually(t, "silence", func() bool {
+			waittest.Until(t, limit, "silence", func() bool {
 				if err := w.fam.Ping(); err != nil {
 					t.Error(err)
 				}

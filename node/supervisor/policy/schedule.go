@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"meshnode/node/config/clock"
+	"meshnode/node/cron"
 )
 
 // DueTime is when a pattern comes next; zero for never.
@@ -31,7 +31,7 @@ func (s *Schedule) Check(patterns map[string]string, now time.Time) (apps []stri
 			apps = append(apps, app)
 		}
 		if isDue || isSetBack || !isKnown {
-			s.Due[app] = DueTime{pattern, clock.FindNext(pattern, now)}
+			s.Due[app] = DueTime{pattern, cron.FindNext(pattern, now)}
 		}
 	}
 	return apps

@@ -16,7 +16,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
-	"meshnode/node/config/foldername"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

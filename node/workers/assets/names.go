@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"meshnode/node/config/secretfile"
 	"meshnode/node/dataplane/files"
+	"meshnode/node/secrets/secretfile"
 )
 
 // cutImmutableFolder returns a URL up to the end of a folder in which a framework has only files that never change.

@@ -6,10 +6,10 @@ import (
 	"sync"
 
 	"meshnode/node/bundle/backup"
-	"meshnode/node/config/foldername"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

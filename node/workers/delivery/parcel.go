@@ -17,9 +17,9 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/bundle"
-	"meshnode/node/config/foldername"
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

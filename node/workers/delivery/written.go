@@ -8,9 +8,9 @@ import (
 
 	"meshnode/node/bundle"
 	"meshnode/node/bundle/backup"
-	"meshnode/node/config/foldername"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
+	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

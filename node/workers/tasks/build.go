@@ -19,11 +19,11 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/bundle"
-	"meshnode/node/config/shellline"
 	"meshnode/node/host/procfs"
 	"meshnode/node/host/rights"
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
+	"meshnode/node/text/shellline"
 	"meshnode/node/workers"
 	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"

@@ -17,10 +17,10 @@ import (
 	"strings"
 
 	"meshnode/node/api"
-	"meshnode/node/config/foldername"
-	"meshnode/node/config/plaintext"
-	"meshnode/node/config/shellline"
 	"meshnode/node/host/rights"
+	"meshnode/node/text/foldername"
+	"meshnode/node/text/plaintext"
+	"meshnode/node/text/shellline"
 )
 
 const manifestName = "package.json"

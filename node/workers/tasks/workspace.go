@@ -14,9 +14,9 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/bundle"
-	"meshnode/node/config/foldername"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
+	"meshnode/node/text/foldername"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"

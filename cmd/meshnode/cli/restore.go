@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"meshnode/cmd/meshnode/restore"
+	"meshnode/cmd/meshnode/rollout"
+	"meshnode/node/api"
+	"meshnode/node/text/plaintext"
+)
+
+func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Client, path string) error {
+	from, err := restore.OpenSnapshot(path)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	plan, err := restore.NewPlan(ctx, client, from, restore.Options{Partial: s.partial, Report: c.say,
+		ReadFormerKey: func() (string, error) { return s.readFormerKey(c) }})
+	if err != nil {
+		return err
+	}
+	switch _, isComplete := plan.Gaps(); {
+	case plan.IsEmpty() && s.json:
+		err = c.printJSON([]rollout.Outcome{})
+	case plan.IsEmpty() && isComplete:
+		err = c.print("all is as in the file already")
+	case plan.IsEmpty():
+	case !s.yes && !c.confirm("Make it so?"):
+		c.say("meshnode: nothing was changed")
+		return quiet{exitRefused}
+	default:
+		if err = plan.RestoreData(ctx, client); err == nil {
+			runner := s.newRunner(ctx, c, client, wording{done: plan.DescribeOutcome})
+			plan.RestoreApps(ctx, runner)
+			err = s.finish(ctx, c, runner)
+		}
+	}
+	missing, isComplete := plan.Gaps()
+	for _, gap := range missing {
+		c.say("%s: %s", restore.ItemMissing, gap)
+	}
+	if err == nil && !isComplete {
+		return errors.New("the restore is not complete; the lines above say what is missing")
+	}
+	return err
+}
+
+func (s *snapshotFlags) readFormerKey(c *console) (string, error) {
+	if s.formerKey == "" {
+		return "", nil
+	}
+	text, err := os.ReadFile(c.path(s.formerKey))
+	if err != nil {
+		return "", fmt.Errorf("-key-file: %w", err)
+	}
+	return strings.TrimSpace(string(plaintext.Of(text))), nil
+}

@@ -1,0 +1,306 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/cmd/meshnode/rollout"
+	"meshnode/node/api"
+	"meshnode/node/text/foldername"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// Plan is what has to change for the configuration to be that of a snapshot.
+type Plan struct {
+	apps     []rollout.Change
+	want     map[string]spec.App // as they are to be
+	settings map[string]string   // that change; "" = back to the default
+	notes    []string
+	records  api.RestoredRecords
+	saved    map[string]spec.App // as the snapshot has them
+	skipped  []string            // servers of the snapshot whose files did not arrive
+	arrived  []SharedPath        // the shared paths that were restored
+	missing  []string            // all that does not come back
+
+	from        *Snapshot
+	servers     successors
+	report      func(format string, args ...any)
+	awaitsFiles map[string]bool // apps that got their settings, but no files
+}
+
+// changing are the names of the apps that change: first those that go, and with them their addresses. New ones come in
+// the order in which they were created, so that a database starts before its clients.
+func (r *Plan) changing() (out []string) {
+	for _, action := range []string{rollout.ActionDelete, rollout.ActionChange, rollout.ActionCreate} {
+		first := len(out)
+		for _, p := range r.apps {
+			if p.Action == action {
+				out = append(out, p.App)
+			}
+		}
+		slices.SortStableFunc(out[first:], func(a, b string) int { return cmp.Compare(r.saved[a].Created, r.saved[b].Created) })
+	}
+	return out
+}
+
+// restoring compares what there is with what a snapshot holds.
+func restoring(have, from *spec.Cluster) Plan {
+	r := Plan{want: make(map[string]spec.App), settings: make(map[string]string), saved: make(map[string]spec.App)}
+	names := maps.Collect(have.Apps.All())
+	maps.Insert(names, from.Apps.All())
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		old, known := have.Apps.Lookup(name)
+		kept, wanted := from.Apps.Lookup(name)
+		if !wanted {
+			r.apps = append(r.apps, rollout.Change{App: name, Action: rollout.ActionDelete})
+			continue
+		}
+		if kept.Rollout.Open() {
+			r.notes = append(r.notes, fmt.Sprintf("%s: release %d was not on all servers when it was saved; it is release %d that comes back", name, kept.Release, kept.Rollout.Stable))
+		}
+		app, _ := from.For(kept, "") // what reads snapshots has checked that it is there
+		r.saved[name] = app
+		app.Standing = spec.Standing{Modified: old.Modified, Learned: old.Learned}
+		app.Order = app.Order.Lasting()
+		r.want[name] = app
+		p := rollout.Compare(old, app)
+		if !known && !app.Bundle.IsZero() { // its keys would fill the screen
+			p.Differences = nil
+		}
+		r.apps = append(r.apps, p)
+	}
+	keys := maps.Clone(have.Settings)
+	if keys == nil {
+		keys = make(map[string]string)
+	}
+	maps.Copy(keys, from.Settings)
+	delete(keys, spec.SettingIsolation) // it belongs to the servers: without it, theirs would run apps as root
+	for key := range keys {
+		if have.Settings[key] != from.Settings[key] && !strings.HasPrefix(key, spec.DrainPrefix) { // configuration.bin has them
+			r.settings[key] = from.Settings[key]
+		}
+	}
+	return r
+}
+
+func (r *Plan) text() string {
+	var b strings.Builder
+	for _, note := range r.notes {
+		b.WriteString(note + "\n")
+	}
+	b.WriteString(rollout.Describe(r.apps) + recordsText(r.records))
+	for _, key := range slices.Sorted(maps.Keys(r.settings)) {
+		to := r.settings[key]
+		if to == "" {
+			to = "its default"
+		}
+		fmt.Fprintf(&b, "setting %s: becomes %s\n", key, to)
+	}
+	return b.String()
+}
+
+// presentState returns the configuration that a majority agrees on.
+func presentState(ctx context.Context, client *api.Client) (*spec.Cluster, error) {
+	now, err := api.Ask(ctx, client, api.OpSnapshot, api.None{})
+	if err != nil {
+		return nil, err
+	}
+	if !now.Current {
+		return nil,
+			api.Errorf(api.CodeNoQuorum, "see: meshnode status", "nothing can be restored now: no majority of the voting servers answers")
+	}
+	have, err := fsm.ReadSnapshot(now.State)
+	if err != nil {
+		return nil, fmt.Errorf("what the node sent cannot be read: %w", err)
+	}
+	return have, nil
+}
+
+// Options are the user's choices for a restore.
+type Options struct {
+	// ReadFormerKey returns the cluster key that sealed the snapshot, or "" if it is the current one.
+	ReadFormerKey func() (string, error)
+	Partial       bool                             // skip whatever has secrets that no key opens
+	Report        func(format string, args ...any) // prints one line of progress
+}
+
+// NewPlan checks all that can be known beforehand, and reports what would change.
+func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options) (*Plan, error) {
+	var servers successors
+	have, err := presentState(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	if err != nil {
+		return nil, err
+	}
+	projects, err := api.Ask(ctx, client, api.OpProjects, api.None{})
+	if err == nil || api.IsUnknownRoute(err) {
+		servers, err = matchServers(have, from, status.Members)
+	}
+	if err = cmp.Or(err, checkFolders(from.Content, projects)); err != nil {
+		return nil, err
+	}
+	records := missingRecords(have, from.State)
+	closed, err := resealSecrets(ctx, client, o, from.State, records)
+	if err == nil && len(closed) > 0 && !o.Partial {
+		err = errClosedSecrets(closed)
+	}
+	if err != nil {
+		return nil, err
+	}
+	want := servers.rename(have, from.State)
+	gaps := servers.followFiles(have, want, from)
+	for _, gap := range from.Missing {
+		gaps = append(gaps, "the snapshot lacks "+gap)
+	}
+	r := restoring(have, want)
+	r.from, r.servers, r.report, r.awaitsFiles = from, servers, o.Report, make(map[string]bool)
+	r.records, r.records.Sources = records, missingSources(from.Content, projects)
+	r.missing = slices.Concat(gaps, r.leaveOutClosed(closed), from.listUnsaved(projects.Data))
+	for _, gap := range r.missing {
+		r.notes = append(r.notes, "warning: "+gap)
+	}
+	var saved []spec.App
+	for _, name := range slices.Sorted(maps.Keys(r.saved)) {
+		app := r.saved[name]
+		app.Placed = servers.restored(app).Placed
+		saved = append(saved, app)
+	}
+	current := rollout.Cluster{Apps: maps.Collect(have.Apps.All()), Servers: status.Members, Data: projects.Data}
+	r.notes = append(r.notes, rollout.WarnOfRestore(current, saved)...)
+	r.report("%s", strings.TrimSuffix(fromWhere(have, from.State)+r.text()+servers.text(from), "\n"))
+	return &r, nil
+}
+
+// IsEmpty reports whether the cluster already matches the snapshot.
+func (r *Plan) IsEmpty() bool {
+	return len(r.changing())+len(r.settings)+len(r.records.Secrets)+len(r.records.Operators)+len(r.from.Shared) == 0
+}
+
+// Gaps returns what has not come back so far, and whether nothing was left out.
+func (r *Plan) Gaps() (missing []string, isComplete bool) {
+	return r.missing, len(r.missing)+len(r.skipped) == 0
+}
+
+// RestoreData brings back what the apps need: records, settings, shared paths and releases.
+func (r *Plan) RestoreData(ctx context.Context, client *api.Client) error {
+	r.missing = append(r.missing, restoreRecords(ctx, client, r.records)...)
+	if len(r.settings) > 0 {
+		if _, err := api.Ask(ctx, client, api.OpSet, api.SetRequest{Values: r.settings}); err != nil {
+			return err
+		}
+	}
+	if r.restoreShared(ctx, client, r.from, r.servers); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if len(r.changing()) == 0 {
+		return nil
+	}
+	return restoreReleases(ctx, client, r.from)
+}
+
+// RestoreApps changes one app after the other. An app that fails stays as it is, and a second restore tries it again.
+func (r *Plan) RestoreApps(ctx context.Context, runner *rollout.Runner) {
+	runner.Each(ctx, r.changing(), rollout.Operation{Send: r.sendApp})
+	reload := func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
+	}
+	runner.Each(ctx, r.listOutdated(), rollout.Operation{Send: reload})
+	outcomes, _ := runner.Outcomes() // the caller reports that error
+	for _, o := range outcomes {
+		if !o.Succeeded() {
+			r.missing = append(r.missing, "the app "+o.App)
+		}
+	}
+}
+
+// listOutdated names the unchanged apps that were running while their shared files arrived. They may have the former ones open.
+func (r *Plan) listOutdated() (names []string) {
+	for _, c := range r.apps {
+		app := c.Want
+		hasArrived := func(p SharedPath) bool {
+			return p.Project == foldername.Of(app.Bundle.Project) && app.Bundle.Overlaps(p.Name) &&
+				(app.Placement.Total == 0 || c.Before.Placed[p.Node] > 0)
+		}
+		if c.Action == rollout.ActionNone && !app.Stopped && !app.Restart.Off && slices.ContainsFunc(r.arrived, hasArrived) {
+			names = append(names, c.App)
+		}
+	}
+	return names
+}
+
+// DescribeOutcome returns the line for an app that is done.
+func (r *Plan) DescribeOutcome(o rollout.Outcome) string {
+	switch app, wanted := r.want[o.App]; {
+	case !wanted:
+		return o.App + ": deleted"
+	case r.awaitsFiles[o.App]:
+		return o.App + ": has its settings and secrets, and waits for its files; bring them with: meshnode deploy"
+	case app.Stopped:
+		return o.App + ": is known and stopped"
+	}
+	return o.Text()
+}
+
+func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+	if _, wanted := r.want[name]; !wanted {
+		return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
+	}
+	old, want := r.apps[slices.IndexFunc(r.apps, func(c rollout.Change) bool { return c.App == name })].Before, r.want[name]
+	if err := r.checkFiles(r.saved[name], old.Name != "", r.from, r.servers); err != nil {
+		return api.Change{}, err
+	}
+	if !old.Bundle.IsZero() && !want.Bundle.IsZero() && old.Bundle.Project != want.Bundle.Project { // another project has its name
+		if _, err := api.Ask(ctx, client, api.OpDelete, api.None{}, name); err != nil {
+			return api.Change{}, err
+		}
+		old, want.Standing = spec.App{}, spec.Standing{}
+	}
+	request := api.StartRequest{App: want, Replace: old.Name != "", Restored: r.servers.restored(r.saved[name])}
+	changed, err := rollout.Put(ctx, client, old, request)
+	if api.IsUnknownField(err, "restored") {
+		request.Restored = nil
+		changed, err = rollout.Put(ctx, client, old, request)
+	}
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
+	}
+	// A snapshot of the configuration alone has no summary. Scripts restore it, and then deploy.
+	if r.awaitsFiles[name] = changed.AwaitsFiles; changed.AwaitsFiles && !want.Stopped && r.from.Node != "" {
+		r.missing = append(r.missing, "the files of "+name)
+	}
+	return changed, err
+}
+
+// checkFiles holds back an app that would write into shared paths that have not arrived: a later restore never replaces files.
+func (r *Plan) checkFiles(app spec.App, known bool, from *Snapshot, servers successors) error {
+	for _, node := range r.skipped {
+		why := "is pinned to"
+		if !app.Placement.Pinned || app.Placed[node] == 0 {
+			why = "has shared paths on"
+			isHere := func(f SharedFolder) bool { return f.Node == node && f.Project == foldername.Of(app.Bundle.Project) }
+			if known || app.Placement.Pinned || len(app.Bundle.SharedPaths) == 0 || !slices.ContainsFunc(from.Shared, isHere) {
+				continue
+			}
+		}
+		return fmt.Errorf("%s %s %s, which did not get its files, and is skipped; restore again when that server works or has left",
+			app.Name, why, servers.of[node])
+	}
+	return nil
+}
+
+// fromWhere says which configuration a snapshot is.
+func fromWhere(have, from *spec.Cluster) string {
+	if have.ID != from.ID {
+		return fmt.Sprintf("This is a snapshot of another cluster, %s, at its index %d; this one is %s.\n", from.ID, from.Index, have.ID)
+	}
+	return fmt.Sprintf("This is a snapshot of this cluster at index %d; it is at %d now.\n", from.Index, have.Index)
+}

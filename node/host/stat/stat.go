@@ -1,0 +1,24 @@
+package stat
+
+import (
+	"errors"
+	"os"
+)
+
+// Exists reports whether a path is known to exist.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// MayExist is also true for a path that this user is not allowed to see.
+func MayExist(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// IsRegular reports whether a path is a regular file.
+func IsRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}

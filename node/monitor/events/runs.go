@@ -1,0 +1,64 @@
+package events
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"meshnode/node/api"
+	"meshnode/node/cron"
+	"meshnode/node/supervisor"
+	"meshnode/store/spec"
+)
+
+// ShownRuns is how many runs of a job are listed.
+const ShownRuns = 10
+
+// NewRun returns the record of a run that starts and ends now.
+func NewRun(app spec.App, w supervisor.Worker, node string) *api.JobRun {
+	now := time.Now()
+	return &api.JobRun{AppID: app.Created, Node: node, Worker: strconv.Itoa(w.Slot), Release: w.Release, Start: now.UTC(), End: now.UTC(),
+		Schedule: app.Restart.Cron, Next: cron.FindNext(app.Restart.Cron, now).UTC()}
+}
+
+// DescribeRun is DescribeExit for a job.
+func DescribeRun(app spec.App, x supervisor.Exit, node string) api.Event {
+	e, run := DescribeExit(x, node), NewRun(app, x.Worker, node)
+	run.AppID, run.Start, run.Reason = cmp.Or(x.AppID, app.Created), x.Started.UTC(), spec.Clip(x.Reason, 200)
+	switch e.Run, run.Outcome = run, api.RunStopped; {
+	case x.Cause.Finished:
+		run.Outcome = api.RunSucceeded
+	case x.Cause.Replaced != "" && len(app.Addresses()) == 0:
+		run.Outcome, run.Reason = api.RunFailed, spec.Clip("was replaced before its end: "+x.Cause.Replaced, 200)
+	case x.Cause.Failed:
+		run.Outcome = api.RunFailed
+	case e.Text == "":
+		e.Kind, e.Severity, e.Text = "job", "", fmt.Sprintf("%s/%d on %s was stopped before its end", x.App, x.Slot, node)
+	}
+	return e
+}
+
+// DescribeSkip is for a time that has come while an earlier run lasts.
+func DescribeSkip(app spec.App, w supervisor.Worker, started time.Time, node string) api.Event {
+	run := NewRun(app, w, node)
+	run.Outcome, run.Reason = api.RunSkipped, fmt.Sprintf("the run before had not ended after %s", time.Since(started).Round(time.Second))
+	return api.Event{Kind: "job", App: w.App, Severity: api.SeverityWarning, Run: run,
+		Text: fmt.Sprintf("%s/%d on %s has skipped a run: %s", w.App, w.Slot, node, run.Reason)}
+}
+
+// ListRuns returns the newest runs of each outcome: so many, and at least one for each worker.
+func (l *Log) ListRuns(app spec.App, count int) (runs []api.JobRun) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, outcome := range []string{api.RunSucceeded, api.RunFailed, api.RunSkipped, api.RunStopped} {
+		entries, seen := l.groups[group{app.Name, outcome}], make(map[[2]string]bool)
+		for i, e := range slices.Backward(entries) {
+			if r := e.Run; r != nil && r.AppID == app.Created && (len(entries)-i <= count || !seen[[2]string{r.Node, r.Worker}]) {
+				runs, seen[[2]string{r.Node, r.Worker}] = append(runs, *r), true
+			}
+		}
+	}
+	return runs
+}
