@@ -45,6 +45,7 @@ func TestEachRow(t *testing.T) {
 			"Procfile: w.js [{release m.js []} {mail a | b []}]"},
 		{with("a", "node a.js"), []string{"Procfile", "mail: node m.js"}, "Procfile: a.js [{mail m.js []}]"},
 		{"", []string{"Procfile", "worker: node bot.js", "bot.js", ""}, "Procfile: bot.js []"},
+		{`"scripts": {"build": "tsc", "start:prod": "node dist/a.js"}`, nil, "production script: dist/a.js []"},
 		{with("next", "next start"), nil, "Next.js: next start []"},
 		{with("next", "next start"), []string{"next.config.ts", "// output: 'export'"}, "Next.js: next start []"},
 		{with("next", "next start"), []string{"next.config.mjs", `{ output: "export" }`}, "Next.js: out/ []"},

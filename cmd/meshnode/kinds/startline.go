@@ -129,3 +129,10 @@ func readMainFile(f folder) (Recipe, error) {
 	}
 	return Recipe{}, nil
 }
+
+func readProductionScript(f folder) (Recipe, error) {
+	if f.Scripts["start:prod"] == "" {
+		return Recipe{}, nil
+	}
+	return f.runScript("start:prod"), nil
+}

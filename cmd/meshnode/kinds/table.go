@@ -37,6 +37,7 @@ func table() []row {
 		staticRow("Vite", "vite", "the single-page app in `dist`", findViteOutput, true),
 		{"start script", "`start` in `package.json`", "that script", false, readStartScript},
 		{mainFile, "`main`, or `server.js`, `app.js`, `index.js` or `main.js`, also in `src`", "that file", false, readMainFile},
+		{"production script", "`start:prod` in `package.json`", "that script", false, readProductionScript},
 		{"Go", "`go.mod`", "the program of the top folder, or the only one in `cmd`, built on your machine", false, readGo},
 		{"static site", "`publish` in `netlify.toml`, or `index.html` without a build", "those files", false, readStaticSite},
 	}

@@ -53,6 +53,7 @@ func listKinds() []kind {
 	return []kind{
 		{name: "start-script", files: withExpress(startsWeb)},
 		{name: "main-file-without-lock", files: withExpress(`"main": "web.js"`), finish: "true", says: "has no lock file"},
+		{name: "production-script", files: withExpress(`"scripts": {"start:prod": "node web.js"}`)},
 		{name: "pnpm", files: withExpress(`"scripts": {"start": "pnpm exec node web.js"}, "packageManager": "pnpm@10.14.0"`),
 			finish: "npx -y pnpm@10.14.0 install --lockfile-only"},
 		{name: "yarn-1", files: withExpress(startsWeb), finish: "npx -y yarn@1 install"},
